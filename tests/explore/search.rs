@@ -11,12 +11,11 @@ use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{
     FailingSchedule, FirstFailure, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally, TypeTally,
-    draw_schedule, run_schedule, run_watched_schedule, search,
+    draw_schedule, is_same_on_processes, run_schedule, run_watched_schedule, search,
 };
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_tools::search::is_same_on_processes;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill, python_interpreter};

@@ -36,7 +36,6 @@ const LAYERS: &[(&str, Layers)] = &[
         ],
     ),
     ("crates/sim/src", &[&["network"], &["cluster"], &["experiment"]]),
-    ("crates/tools/src", &[&["console", "crashes", "search"], &["golden", "standalone"], &["grade"]]),
 ];
 
 /// The largest number of files that may import each other in a cycle.
@@ -68,7 +67,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/realtime/src/system.rs",
             "crates/sim/src/cluster/hosts/wall_clock.rs",
             "crates/supervisor",
-            "crates/tools/src/golden/wall_time.rs",
+            "crates/golden/src/wall_time.rs",
             "src/bin/master/search_progress.rs",
         ],
     ),
@@ -82,7 +81,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/process/src/signals.rs",
             "crates/sim/src/cluster/hosts/waits.rs",
             "crates/supervisor",
-            "crates/tools/src/golden/wall_time.rs",
+            "crates/golden/src/wall_time.rs",
         ],
     ),
     // Virtual time is measured in `Span`.
@@ -95,7 +94,10 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/sim/src/cluster/hosts",
             "crates/supervisor",
             "crates/sys/src/cpu_clocks.rs",
-            "crates/tools",
+            "crates/console",
+            "crates/golden",
+            "crates/grade",
+            "crates/standalone",
             "src/bin",
         ],
     ),

@@ -10,10 +10,8 @@ use std::thread;
 
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Sink};
+use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_tools::golden::{
-    self, EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite,
-};
 
 use crate::support::files::scripts;
 
@@ -49,7 +47,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     };
     let text = Memory::default();
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone())))]);
-    let verdict = golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
+    let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_sim::experiment::ShownState;
-use splitbrain_tools::standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
+use splitbrain_standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
 use crate::support::pseudo_terminal::seen::Seen;
 

@@ -1,5 +1,4 @@
-//! Searches for fault schedules under which servers violate a guarantee, and shrinks those that it finds. It leaves out
-//! processes and reports, which are in the module `search` of splitbrain-tools.
+//! Searches for fault schedules under which servers violate a guarantee, and shrinks those that it finds.
 //!
 //! A *schedule* is the sequence of operations and faults of one seed, a *script* is its text, and a *run* is one
 //! execution. In virtual time a seed determines its schedule, whatever the number of threads.
@@ -21,6 +20,8 @@
 //! `tally.rs` counts what was tried. `server_invariant.rs` has the invariants that users demand of their own servers.
 //! `planted` has clusters with known bugs, which a search must find.
 //!
+//! `processes.rs` runs schedules on child processes. `report.rs` has the result of a search, and merges shards.
+//!
 //! `scope` is a bounded model checker: it checks every schedule of a small scope.
 //!
 //! Deliberately missing: guidance by coverage. Schedules that continued earlier ones found bugs no sooner.
@@ -40,9 +41,13 @@ mod periods;
 mod plan;
 pub mod planted;
 mod power;
+#[cfg(feature = "processes")]
+mod processes;
 mod program;
 mod recovery;
 mod repeat;
+#[cfg(feature = "processes")]
+mod report;
 mod run;
 mod schedule;
 mod scope;
@@ -61,8 +66,12 @@ pub use gaps::{GapTally, SearchGap};
 pub use live::{LiveRun, RunEnd};
 pub use panics::catch_quietly;
 pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
+#[cfg(feature = "processes")]
+pub use processes::{ProgramRunner, is_same_on_processes};
 pub use program::{ProgramFaults, ProgramSchedule, ProgramUnderTest, replay_prefix, without_seed};
 pub use repeat::{FailureCount, WallRun};
+#[cfg(feature = "processes")]
+pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, UndecidedSearch, merge};
 pub use run::{
     Driver, FirstFailure, Flaw, KIND_LIMIT_REACHED, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome,
     ServersUnderTest, Watch, draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,

@@ -1,5 +1,5 @@
 //! Runs standalone servers and clients: the built-in state machines over TCP, in real time, one per process. It leaves
-//! out the simulator, on which it does not depend, and the consoles, which are in splitbrain-tools.
+//! out the simulator, on which it does not depend, and the consoles, which are in splitbrain-standalone.
 //!
 //! `server 1` and `client 1` are such processes; docs/by-hand.md shows them in use.
 //!
@@ -12,7 +12,7 @@
 //!
 //! # A `put`, from the typed line to its response
 //!
-//! 1. In splitbrain-tools, `console/input.rs` reads the line. `standalone/console` parses it with the table of
+//! 1. splitbrain-console reads the line. splitbrain-standalone parses it with the table of
 //!    commands that scripts use, and gives the operation to the client.
 //! 2. [`client`] gives the operation to the machine of the client's session, which returns a request to the
 //!    leader. `peers.rs` encodes the request as a frame (`frame.rs`), and `connection.rs` writes it to the socket.

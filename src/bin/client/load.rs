@@ -7,8 +7,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::NodeOptions;
-use splitbrain_tools::standalone::arguments::{BenchArguments, BenchFormat};
-use splitbrain_tools::standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
+use splitbrain_standalone::arguments::{BenchArguments, BenchFormat};
+use splitbrain_standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 
 use crate::page;
 

@@ -9,13 +9,13 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
+use splitbrain_console::colour::{exit_with, with_suggestion};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::{PROTOCOLS, node};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::NodeOptions;
-use splitbrain_tools::console::colour::{exit_with, with_suggestion};
-use splitbrain_tools::standalone::arguments::{ClientArguments, ClientSubcommand};
-use splitbrain_tools::standalone::console;
+use splitbrain_standalone::arguments::{ClientArguments, ClientSubcommand};
+use splitbrain_standalone::console;
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
 /// takes for unknown subcommands.

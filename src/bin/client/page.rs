@@ -7,8 +7,8 @@ use std::path::Path;
 
 use splitbrain_core::base::{SystemError, counted, decimal};
 use splitbrain_diagram::{document, escaped};
-use splitbrain_tools::standalone::arguments::refuse_foreign;
-use splitbrain_tools::standalone::load::{LatencyPercentiles, Load, LoadFigures};
+use splitbrain_standalone::arguments::refuse_foreign;
+use splitbrain_standalone::load::{LatencyPercentiles, Load, LoadFigures};
 
 const STYLE: &str = include_str!("load.css");
 

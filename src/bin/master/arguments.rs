@@ -13,8 +13,8 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
+use splitbrain_console::VERSION;
 use splitbrain_sim::experiment::HELP_WIDTH;
-use splitbrain_tools::console::VERSION;
 
 pub use crashes::CrashesArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments, value_of_faults};

@@ -11,8 +11,8 @@ use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_record::{HISTORY, TRACE};
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_tools::console::{HISTORY, TRACE};
 
 use crate::arguments::CheckArguments;
 use crate::check_process::{CheckProcess, Judged};

@@ -6,17 +6,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::CommandFactory as _;
+use splitbrain_console::colour::standard_error;
+use splitbrain_console::fitted;
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
+use splitbrain_golden::{Mode, SCRIPTS};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
+use splitbrain_record::TRACE;
 use splitbrain_script::{DiagnosticReport, Notation, Source, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
 use splitbrain_sim::experiment::TABLE;
-use splitbrain_tools::console::colour::standard_error;
-use splitbrain_tools::console::{TRACE, fitted};
-use splitbrain_tools::golden::{Mode, SCRIPTS};
 
 use crate::arguments::{MasterArguments, WallLimits, WarningOptions};
 use crate::repeat::can_be_read_again;

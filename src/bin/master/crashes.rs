@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::WallLimit;
 use splitbrain_sim::experiment::{check, parse_checked};
-use splitbrain_tools::crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict, limits};
 use splitbrain_explore::{
-    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, KIND_NODE_FAULT, ProgramFaults, ProgramSchedule,
-    ProgramUnderTest, ScheduleOutcome, ScheduleRunner, Search, SeedRange, ServersUnderTest, Tally, draw_schedule,
-    run_schedule, search,
+    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, KIND_NODE_FAULT, ProgramFaults, ProgramRunner,
+    ProgramSchedule, ProgramUnderTest, ReportedSchedule, ScheduleOutcome, ScheduleRunner, Search, SearchReport,
+    SearchedPart, SeedRange, ServersUnderTest, Tally, draw_schedule, is_same_on_processes, run_schedule, search,
 };
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
@@ -20,7 +20,6 @@ use splitbrain_protocols::{Protocol, raft};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{Script, check, parse_checked};
-use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits, value_of_faults};
 use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};

@@ -7,13 +7,12 @@ use std::thread::available_parallelism;
 use serde_json::json;
 use splitbrain_core::base::Verdict;
 use splitbrain_explore::{
-    FailingSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, ServersUnderTest,
-    StateView, search_scope,
+    FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
+    ServersUnderTest, StateView, search_scope,
 };
 use splitbrain_process::WallLimit;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::{Protocol, raft};
-use splitbrain_tools::search::ReportedSchedule;
 
 use crate::arguments::{ExploreArguments, ReportFormat};
 use crate::common::{Failure, print, prose, tell};

@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, shell_word};
-use splitbrain_explore::ServersUnderTest;
-use splitbrain_tools::search::{ReportedSchedule, SearchReport};
+use splitbrain_explore::{ReportedSchedule, SearchReport, ServersUnderTest};
 
 use crate::arguments::{ReportFormat, WarningOptions};
 use crate::common::{Failure, conclude, print, prose};

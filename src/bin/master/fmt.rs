@@ -5,9 +5,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use splitbrain_core::base::{ShellCommand, Verdict};
+use splitbrain_golden::write_whole;
 use splitbrain_script as script;
 use splitbrain_sim::experiment::parse_checked;
-use splitbrain_tools::golden::write_whole;
 
 use crate::arguments::FormatArguments;
 use crate::common::{Extent, Failure, is_standard_input, print, read_source, tell};

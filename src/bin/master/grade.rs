@@ -3,13 +3,11 @@
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
+use splitbrain_console::{erase_progress, fitted};
 use splitbrain_container::{Orphans, ResourceLimits};
 use splitbrain_core::base::{Verdict, counted};
+use splitbrain_grade::{BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
 use splitbrain_process::listen_for_signals;
-use splitbrain_tools::console::{erase_progress, fitted};
-use splitbrain_tools::grade::{
-    self, BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line,
-};
 
 use crate::arguments::{GradeArguments, OnOrOff};
 use crate::common::{Failure, conclude, print_for_reader, tell};
@@ -36,7 +34,7 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
     let name_width = course.submissions.iter().map(name_of).max().unwrap_or_default();
     let all = (course.submissions.len() * course.scripts.len() * course.seeds.len()) as u64;
     let (progress, mut done, mut resumed, mut printed) = (ProgressLine::begin(), 0, 0, Ok(()));
-    let book = grade::grade(&course, &interruption, &mut |event| match event {
+    let book = splitbrain_grade::grade(&course, &interruption, &mut |event| match event {
         GradingEvent::Run { is_resumed } => {
             (done, resumed) = (done + 1, resumed + u64::from(is_resumed));
             progress.update(|elapsed| {

@@ -6,7 +6,7 @@ use std::fs;
 use splitbrain_checker::history::{Request, for_elle, for_knossos, read_history, transactions_for_elle};
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::store::Value;
-use splitbrain_tools::console::HISTORY;
+use splitbrain_record::HISTORY;
 
 use crate::arguments::{HistoryArguments, HistoryChecker};
 use crate::common::{Failure, print};

@@ -5,10 +5,10 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
+use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{NodeName, SystemError, Verdict, limits};
 use splitbrain_core::trace::Sink;
 use splitbrain_script::Source;
-use splitbrain_tools::console::colour::standard_error;
 
 use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
 use crate::common::{Failure, print, run_statement, tell};

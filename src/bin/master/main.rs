@@ -46,24 +46,25 @@ use common::{Extent, Failure, conclude, is_standard_input, listen, mode, read_so
 use mimalloc::MiMalloc;
 use repeat::{can_be_read_again, record_line, repeat_line};
 use snapshots::FinishedRun;
+use splitbrain_console::colour::{exit_with, has_colours, standard_error, transcript_sink, with_suggestion};
+use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{
     ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
 };
+use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain_host::signals;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_protocols::Protocol;
+use splitbrain_record::{RecordDestination, RecordError, RunRecord};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
     parse_checked, run_script_in_revision,
 };
-use splitbrain_tools::console::colour::{exit_with, has_colours, standard_error, transcript_sink, with_suggestion};
-use splitbrain_tools::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
-use splitbrain_tools::golden::{Mode, SentTypes, UNANSWERED};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;

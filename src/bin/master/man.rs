@@ -12,7 +12,7 @@ use clap_mangen::roff::{Roff, bold, roman};
 use splitbrain_core::base::{SystemError, Verdict, counted};
 use splitbrain_host::whole_file::{may_be_replaced, write_whole};
 use splitbrain_sim::experiment::reference_sections;
-use splitbrain_tools::standalone::arguments::{ClientArguments, ServerArguments};
+use splitbrain_standalone::arguments::{ClientArguments, ServerArguments};
 
 use crate::arguments::MasterArguments;
 use crate::common::{Failure, print};

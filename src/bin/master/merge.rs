@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_tools::search::merge;
+use splitbrain_explore::merge;
 
 use crate::arguments::MergeArguments;
 use crate::common::Failure;

@@ -13,6 +13,7 @@ use std::str::FromStr;
 
 use splitbrain_container as container;
 use splitbrain_container::{Guarded, NetworkPlace, NodeUser, SharedFolders};
+
 #[cfg(target_arch = "x86_64")]
 use splitbrain_core::fault::ThreadPlan;
 #[cfg(target_arch = "x86_64")]
@@ -89,7 +90,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let sandbox = serde_json::from_slice(words.next()?.as_encoded_bytes())?;
             return container::run_in_sandbox(&sandbox, &words.command()?);
         }
-        "grade" => splitbrain_tools::grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
+        "grade" => splitbrain_grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
         "first" => return container::run_first_process(&words.command()?),
         #[cfg(target_arch = "x86_64")]
         "supervise" => {

@@ -8,8 +8,8 @@ use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
+use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
-use splitbrain_tools::console::TRACE;
 
 use crate::arguments::ReplayArguments;
 use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};

@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal as _};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use splitbrain_console::{erase_progress, show_progress};
 use splitbrain_core::base::counted;
-use splitbrain_tools::console::{erase_progress, show_progress};
 
 use crate::common::tell;
 

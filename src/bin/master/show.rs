@@ -5,6 +5,8 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
+use splitbrain_console::colour::{has_colours, standard_error};
+use splitbrain_console::width;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
 use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
@@ -21,12 +23,11 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
+use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{Interruption, ReplayStop, Spawner, under_matching_revision};
 use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, parse_checked, run_script,
 };
-use splitbrain_tools::console::colour::{has_colours, standard_error};
-use splitbrain_tools::console::{TRACE, width};
 
 use crate::arguments::ShowArguments;
 use crate::common::{

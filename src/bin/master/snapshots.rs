@@ -7,6 +7,7 @@ use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, verdict_with};
 use splitbrain_core::trace::{Sink, TakenSnapshots};
 use splitbrain_core::wire::control::Revision;
+use splitbrain_golden::{ComparedRun, EarlierRules, Mode};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
@@ -14,7 +15,6 @@ use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, own_program, run_script_in_revision,
     snapshot_names,
 };
-use splitbrain_tools::golden::{self, ComparedRun, EarlierRules, Mode};
 
 use crate::arguments::RunArguments;
 use crate::common::{conclude, name_of, spawner, tell};
@@ -51,7 +51,7 @@ impl FinishedRun<'_> {
         } else if self.snapshots.in_order().is_empty() {
             tell("accepted: no golden files were written, because the run took no snapshot");
         } else {
-            for path in golden::accept_snapshots(self.snapshots, directory)? {
+            for path in splitbrain_golden::accept_snapshots(self.snapshots, directory)? {
                 tell(format_args!("accepted: {}", path.display()));
             }
         }
@@ -60,7 +60,7 @@ impl FinishedRun<'_> {
 
     fn compare(&self, directory: &Path) -> Result<Verdict, SystemError> {
         let name = name_of(self.arguments.script.as_deref());
-        let mismatches = golden::compare_snapshots(self.snapshots, directory)?;
+        let mismatches = splitbrain_golden::compare_snapshots(self.snapshots, directory)?;
         let mut failures: Vec<_> = mismatches.iter().map(|one| format!("{name}:{}: {one}", one.line)).collect();
         let mut verdict = self.verdict;
         // A run that did not pass may have stopped before its snapshots, and has a better explanation.
@@ -104,7 +104,7 @@ impl FinishedRun<'_> {
     ) -> Result<(Vec<String>, Vec<String>), SystemError> {
         let named = self.script.map(|script| snapshot_names(&script.statements)).unwrap_or_default();
         let (mut skipped, mut foreign) = (Vec::new(), Vec::new());
-        for (name, path) in golden::unused_snapshots(taken, directory)? {
+        for (name, path) in splitbrain_golden::unused_snapshots(taken, directory)? {
             if named.contains(&name.as_str()) { &mut skipped } else { &mut foreign }.push(path.display().to_string());
         }
         Ok((skipped, foreign))
@@ -117,7 +117,7 @@ impl FinishedRun<'_> {
         EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
             let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
             let matches = !taken.in_order().is_empty()
-                && golden::compare_snapshots(&taken, directory)?.is_empty()
+                && splitbrain_golden::compare_snapshots(&taken, directory)?.is_empty()
                 && self.unused_files(&taken, directory)?.0.is_empty();
             Ok(matches.then(|| current.notice("--accept updates them")))
         })

@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 
 use anstream::AutoStream;
 use clap::ColorChoice;
+use splitbrain_console::terminal_width;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::Sink;
+use splitbrain_golden::{
+    DiscoveryError, EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode,
+    ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
+};
 use splitbrain_host::whole_file::make_folder_of;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
-use splitbrain_tools::console::terminal_width;
-use splitbrain_tools::golden::{
-    self, DiscoveryError, EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter,
-    Mode, ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
-};
 
 use crate::arguments::{Format, TestArguments};
 use crate::common::{Failure, mode, tell};
@@ -35,7 +35,7 @@ pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
     // These come first, so that a signal leaves neither a process nor a temporary folder behind.
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
-    match golden::test(&suite(arguments, mode), &interruption, &mut reports) {
+    match splitbrain_golden::test(&suite(arguments, mode), &interruption, &mut reports) {
         Ok(verdict) => Ok(verdict),
         Err(DiscoveryError::Environment(error)) => Err(error.into()),
         Err(unusable) => {

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
+use splitbrain_console::colour::{exit_with, with_suggestion};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_protocols::{PROTOCOLS, Protocol, node};
@@ -15,9 +16,8 @@ use splitbrain_realtime::folder::{ServerFolder, ServerFolderError};
 use splitbrain_realtime::founding::Quorum;
 use splitbrain_realtime::options::NodeOptions;
 use splitbrain_realtime::server::ServerOptions;
-use splitbrain_tools::console::colour::{exit_with, with_suggestion};
-use splitbrain_tools::standalone::arguments::ServerArguments;
-use splitbrain_tools::standalone::console;
+use splitbrain_standalone::arguments::ServerArguments;
+use splitbrain_standalone::console;
 
 fn main() -> ExitCode {
     let arguments = ServerArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| exit_with(&error));

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use splitbrain_core::base::{NodeName, Shard, grouped, whole_number};
-use splitbrain_tools::crashes::MOST_SEEDS;
+use splitbrain_crashes::MOST_SEEDS;
 
 use crate::arguments::explore::FOUND;
 use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last};

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice, ValueEnum};
 use splitbrain_core::base::{Shard, whole_number};
+use splitbrain_golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 use splitbrain_protocols::Protocol;
-use splitbrain_tools::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 
 use crate::arguments::shared::{WallLimits, WarningOptions};
 

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_tools::standalone::console::{ConsoleCommand, ConsoleReader};
+use splitbrain_standalone::console::{ConsoleCommand, ConsoleReader};
 
 use super::console::Console;
 use super::history::{Answered, Asked};

@@ -1,0 +1,20 @@
+//! The prompt of `master`, and output on terminals. The consoles of `server` and `client` are in splitbrain-standalone.
+
+pub mod colour;
+mod editor;
+mod input;
+mod key_relay;
+mod prompt;
+mod prose;
+mod terminal;
+mod width;
+
+pub use editor::{Typing, UnreadableLine};
+pub use input::{ConsoleInput, InputLines, OpenedInput};
+pub use prompt::{complete_with, help_topic, prompt};
+pub use prose::{erase_progress, fitted, show_progress};
+pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
+pub use width::{terminal_width, width};
+
+/// What `--version` prints after the name of a program. Scripts rely on the number being the first word.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (splitbrain)");

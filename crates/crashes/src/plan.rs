@@ -1,0 +1,108 @@
+//! Finds the server and the `crash` line to test in the first run of a seed, and lists their crash points.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::program_disk::DiskCall;
+
+use crate::runner::ObservedRun;
+use crate::script::{CrashRewrite, CrashScript, SweepError};
+
+/// The crash points of one seed.
+pub(super) struct SeedPlan {
+    pub seed: u64,
+    pub rewrite: CrashRewrite,
+    /// How many crashes of the server precede the tested one.
+    pub earlier_crashes: usize,
+    /// The numbers of all points. The last is that of the `crash` line.
+    pub numbers: RangeInclusive<u64>,
+    /// Whether a workload, if there is one, has acknowledged writes in the first run.
+    pub has_writes: bool,
+    /// The points to test.
+    pub points: Vec<PlannedPoint>,
+}
+
+/// The moment before a disk call.
+pub(super) struct PlannedPoint {
+    pub number: u64,
+    /// `None` for the point after the last call.
+    pub call: Option<DiskCall>,
+}
+
+impl SeedPlan {
+    /// Plans the points of `node`, or of the only server that crashes, with numbers in `calls`.
+    pub fn new(
+        script: &CrashScript,
+        (seed, run): (u64, &ObservedRun),
+        node: Option<NodeName>,
+        calls: &RangeInclusive<u64>,
+    ) -> Result<Self, SweepError> {
+        if let Some(index) = run.unreached.front() {
+            return Err(broken(script, (seed, run), *index));
+        }
+        let server = choose_server(script, (seed, run), node)?;
+        let crashes: Vec<_> = run.crashes_of(server).collect();
+        let (earlier_crashes, index) = (0..crashes.len())
+            .rev()
+            .find_map(|position| Some((position, crashes[position].index?)))
+            .expect("a plain line crashes the chosen server");
+        let (earlier, crash) = (&crashes[..earlier_crashes], crashes[earlier_crashes]);
+        if crash.follows_failure {
+            return Err(broken(script, (seed, run), index));
+        }
+        script.check_ending(index, server)?;
+        if !crash.is_restarted && run.failure.as_ref().is_none_or(|failure| failure.line.is_some()) {
+            return Err(script.missing_restart(index, server));
+        }
+        let others = run.crashes.iter().filter(|other| other.index == Some(index) && other.server != server);
+        let rewrite = CrashRewrite {
+            index,
+            server,
+            others: others.map(|other| other.server).collect(),
+            is_torn: crash.is_torn,
+            since: earlier.iter().rev().find_map(|earlier| earlier.index).map_or(0, |index| index + 1),
+        };
+        let numbers = earlier.last().map_or(0, |previous| previous.calls) + 1..=crash.calls + 1;
+        let point =
+            |number| PlannedPoint { number, call: run.call(server, number).filter(|_| number <= crash.calls).cloned() };
+        let points = numbers.clone().filter(|number| calls.contains(number)).map(point).collect();
+        Ok(Self { seed, rewrite, earlier_crashes, numbers, has_writes: !run.has_nothing_to_lose, points })
+    }
+}
+
+fn choose_server(
+    script: &CrashScript,
+    (seed, run): (u64, &ObservedRun),
+    node: Option<NodeName>,
+) -> Result<NodeName, SweepError> {
+    let crashed: BTreeSet<_> = run.crashes.iter().filter(|one| one.index.is_some()).map(|one| one.server).collect();
+    let names = crashed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let name = &script.name;
+    let text = match (node, crashed.first()) {
+        (_, None) if run.failure.is_some() => return Err(broken(script, (seed, run), script.crashes[0])),
+        (_, None) => {
+            let first = script.crashes[0];
+            format!("{}: `{}` finds no running server to crash", script.place(first), script.lines[first].text)
+        }
+        (Some(node), _) if crashed.contains(&node) => return Ok(node),
+        (None, Some(only)) if crashed.len() == 1 => return Ok(*only),
+        (Some(node), _) => {
+            format!("no plain `crash` line of {name} crashes {node}; with seed {seed}, it crashes {names}")
+        }
+        (None, Some(first)) => format!("{name} crashes several servers ({names}); choose one, as in `--node {first}`"),
+    };
+    Err(SweepError::Unsuitable(text))
+}
+
+/// Returns the error for a script that fails without the crash of the line with this index.
+fn broken(script: &CrashScript, (seed, run): (u64, &ObservedRun), index: usize) -> SweepError {
+    let failure = run.failure.as_ref().map_or("the line was not reached", |failure| &failure.text);
+    SweepError::Unsuitable(format!(
+        "{}: with seed {seed}, the script fails before the crash of `{}`, so no crash point was tested; fix this \
+         first:\n  {}",
+        script.place(index),
+        script.lines[index].text,
+        failure.replace('\n', "\n  ")
+    ))
+}

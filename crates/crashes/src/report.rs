@@ -1,0 +1,374 @@
+//! Groups the crash points that have not passed, and writes the report. `docs/crash-points.md` describes its fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display, Formatter};
+use std::path::PathBuf;
+
+use serde::Serialize;
+use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
+use splitbrain_core::gap::{Gap, WarningPolicy, verdict_with};
+use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
+
+use crate::outcomes::OutcomeRun;
+use crate::plan::{PlannedPoint, SeedPlan};
+use crate::runner::{ObservedRun, PointFailure};
+
+/// How many seeds of a group the text lists, and how many ranges of each. JSON has all.
+const LISTED_SEEDS: usize = 3;
+const LISTED_RANGES: usize = 10;
+/// A run of at least this many hexadecimal digits in a file name is a number.
+const HEXADECIMAL_DIGITS: usize = 8;
+/// The most gaps in a report.
+const MAX_GAPS: usize = 20;
+const KIND_UNDECIDED: &str = "a check cannot decide";
+const KIND_NOT_REPEATED: &str = "the run does not repeat";
+
+/// The result of a sweep. Displayed, it is the report for people.
+#[derive(Debug, Serialize)]
+pub struct CrashReport {
+    /// The shard, as `I/N`.
+    shard: String,
+    /// The number of points in the shard.
+    pub points: u64,
+    /// How many of them were tested.
+    pub tested: u64,
+    failed: u64,
+    undecided: u64,
+    /// Why the sweep proves nothing, although no point may have failed.
+    vacuous: Option<String>,
+    /// What the sweep could not test, apart from undecided points.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
+    seeds: Vec<CountedSeed>,
+    /// The points that have not passed, in the order of each group's first point.
+    pub groups: Vec<PointGroup>,
+}
+
+#[derive(Debug, Serialize)]
+struct CountedSeed {
+    seed: u64,
+    server: NodeName,
+    torn: bool,
+    /// The numbers of the first and the last point, whatever `--calls` selects.
+    first: u64,
+    last: u64,
+}
+
+/// Points before similar calls, with the same kind of failure.
+#[derive(Debug, Serialize)]
+pub struct PointGroup {
+    #[serde(flatten)]
+    key: GroupKey,
+    count: u64,
+    calls: Vec<SeedCalls>,
+    first: FirstPoint,
+    /// The file to which the script of the first point was saved.
+    pub saved: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+struct GroupKey {
+    server: NodeName,
+    /// The operation and the file, with `*` for numbers. `None` for the point after the last call.
+    before: Option<String>,
+    kind: String,
+    line: Option<usize>,
+    #[serde(rename = "undecided")]
+    is_undecided: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct SeedCalls {
+    seed: u64,
+    /// Inclusive ranges.
+    ranges: Vec<(u64, u64)>,
+}
+
+#[derive(Debug, Serialize)]
+struct FirstPoint {
+    seed: u64,
+    number: u64,
+    call: Option<DiskCall>,
+    /// `None` if the run has failed before the crash.
+    lost: Option<Vec<DiskLoss>>,
+    text: String,
+    script: String,
+    #[serde(skip)]
+    outcome: CrashOutcome,
+}
+
+impl FirstPoint {
+    /// Says what the crash did. A change that has survived may be the problem.
+    fn outcome(&self) -> String {
+        match &self.lost {
+            None => "was not reached".to_owned(),
+            Some(lost) if lost.is_empty() && self.outcome != CrashOutcome::Keeps(KeptChanges::Nothing) => {
+                "kept all changes, synced or not".to_owned()
+            }
+            Some(lost) if self.outcome == CrashOutcome::Keeps(KeptChanges::Names) => {
+                format!("lost {}, but kept all names and truncations", DiskLoss::summary(lost))
+            }
+            Some(lost) => format!("lost {}", DiskLoss::summary(lost)),
+        }
+    }
+}
+
+/// The results so far. They do not depend on the order in which they are added.
+#[derive(Default)]
+pub(super) struct PointResults {
+    pub tested: u64,
+    pub failed: u64,
+    undecided: u64,
+    groups: BTreeMap<GroupKey, GrowingGroup>,
+    gaps: BTreeSet<Gap>,
+}
+
+#[derive(Default)]
+struct GrowingGroup {
+    numbers: BTreeMap<u64, BTreeSet<u64>>,
+    first: Option<FirstPoint>,
+}
+
+impl PointResults {
+    /// Adds gaps of the whole sweep.
+    pub fn add_gaps<'g>(&mut self, gaps: impl IntoIterator<Item = &'g Gap>) {
+        self.gaps.extend(gaps.into_iter().cloned());
+        while self.gaps.len() > MAX_GAPS {
+            let least = self.gaps.iter().rfind(|gap| !gap.is_undecided()).or(self.gaps.last()).cloned();
+            self.gaps.retain(|gap| Some(gap) != least.as_ref());
+        }
+    }
+
+    /// Counts a point by the first of its runs that has failed, or else by the first that is undecided.
+    pub fn add(&mut self, plan: &SeedPlan, point: &PlannedPoint, runs: &[OutcomeRun]) {
+        self.tested += 1;
+        // An early crash makes commands miss their server, so such warnings count only in the unchanged script.
+        let gaps = runs.iter().flat_map(|one| &one.run.gaps);
+        self.add_gaps(gaps.filter(|gap| !gap.is_undecided() && !gap.may_follow_from_faults()));
+        let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
+        let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
+        let Some((OutcomeRun { outcome, lines, run, lost }, PointFailure { kind, line, text })) = worst else {
+            return;
+        };
+        let is_undecided = run.failure.is_none();
+        *if is_undecided { &mut self.undecided } else { &mut self.failed } += 1;
+        let (seed, server, number) = (plan.seed, plan.rewrite.server, point.number);
+        let before = point.call.as_ref().map(|call| without_numbers(&call.to_string()));
+        let group = self.groups.entry(GroupKey { server, before, kind, line, is_undecided }).or_default();
+        group.numbers.entry(seed).or_default().insert(number);
+        if group.first.as_ref().is_none_or(|first| (seed, number) < (first.seed, first.number)) {
+            let script = lines.iter().flat_map(|line| [&line.text, "\n"]).collect();
+            group.first = Some(FirstPoint {
+                seed,
+                number,
+                call: point.call.clone(),
+                lost: lost.clone(),
+                text,
+                script,
+                outcome: *outcome,
+            });
+        }
+    }
+}
+
+/// Returns why a run without a failure does not show that its point passes.
+fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<PointFailure> {
+    let found = run.call(plan.rewrite.server, point.number).map(ToString::to_string);
+    let (kind, text) = match point.call.as_ref().map(ToString::to_string) {
+        Some(expected) if found.as_ref() != Some(&expected) => {
+            let found = found.map_or_else(|| "missing".to_owned(), |found| format!("`{found}`"));
+            let text = format!(
+                "the call was `{expected}` in the first run, but is {found} now; does the program keep files outside \
+                 {{data}} and its own /tmp?"
+            );
+            (KIND_NOT_REPEATED, text)
+        }
+        // An early crash leaves a workload nothing to read back. The restart is then the whole test.
+        Some(_) if run.has_nothing_to_lose && plan.has_writes => return None,
+        _ => (KIND_UNDECIDED, run.gaps.iter().find(|gap| gap.is_undecided())?.to_string()),
+    };
+    Some(PointFailure { kind: kind.to_owned(), line: None, text })
+}
+
+impl CrashReport {
+    pub(super) fn new(plans: &[SeedPlan], (shard, points): (Shard, u64), results: PointResults) -> Self {
+        let PointResults { tested, failed, undecided, groups, gaps } = results;
+        let mut groups: Vec<_> = groups.into_iter().filter_map(|(key, group)| PointGroup::new(key, group)).collect();
+        groups.sort_by_key(|group| (group.first.seed, group.first.number));
+        let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, .. }| CountedSeed {
+            seed: *seed,
+            server: rewrite.server,
+            torn: rewrite.is_torn,
+            first: *numbers.start(),
+            last: *numbers.end(),
+        });
+        let vacuous = why_vacuous(plans, (shard, points));
+        Self {
+            shard: shard.to_string(),
+            points,
+            tested,
+            failed,
+            undecided,
+            vacuous,
+            gaps: gaps.into_iter().collect(),
+            seeds: seeds.collect(),
+            groups,
+        }
+    }
+
+    /// Returns what to try next, if the result may mislead.
+    #[must_use]
+    pub fn advice(&self) -> Option<&'static str> {
+        match self.verdict() {
+            Verdict::Failed if self.failed == self.tested && self.tested > 1 => Some(
+                "every crash point fails, so first make sure that the script passes with `kill` in place of `crash`",
+            ),
+            Verdict::Passed if !self.seeds.iter().any(|seed| seed.torn) => {
+                Some("no crash kept only a part of the unsynced writes; add --torn to test that too")
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the verdict, which is `Passed` only if there are disk calls and every point has passed.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self.failed {
+            1.. => Verdict::Failed,
+            0 if self.undecided > 0 || self.vacuous.is_some() || self.tested < self.points => Verdict::Undecided,
+            0 => verdict_with(Verdict::Passed, &self.gaps, WarningPolicy::Allow),
+        }
+    }
+}
+
+fn why_vacuous(plans: &[SeedPlan], (shard, points): (Shard, u64)) -> Option<String> {
+    let Some(first) = plans.first() else { return Some("the disk calls were not counted to the end".to_owned()) };
+    if let Some(idle) = plans.iter().find(|plan| plan.numbers.start() == plan.numbers.end()) {
+        let since = if idle.earlier_crashes > 0 { "between its last two crashes" } else { "before its crash" };
+        return Some(format!(
+            "with seed {}, {} made no disk calls {since}; only a supervised program's changes in {{data}} count",
+            idle.seed, idle.rewrite.server
+        ));
+    }
+    if plans.iter().all(|plan| plan.points.is_empty()) {
+        let (seed, start, end) = (first.seed, first.numbers.start(), first.numbers.end());
+        return Some(format!("--calls selects no crash point; those of seed {seed} are {start}..{end}"));
+    }
+    (points == 0).then(|| format!("shard {shard} has no crash point; use fewer shards"))
+}
+
+impl PointGroup {
+    fn new(key: GroupKey, GrowingGroup { numbers, first }: GrowingGroup) -> Option<Self> {
+        let count = numbers.values().map(|numbers| numbers.len() as u64).sum();
+        let calls = numbers.iter().map(|(seed, numbers)| SeedCalls { seed: *seed, ranges: ranges(numbers) }).collect();
+        Some(Self { key, count, calls, first: first?, saved: None })
+    }
+
+    /// Returns a part of a file name that tells the group from the others of its script.
+    #[must_use]
+    pub fn file_word(&self) -> String {
+        format!("{}-seed-{}-call-{}", self.key.server, self.first.seed, self.first.number)
+    }
+
+    /// Returns the script of the first point, with a comment that describes it.
+    #[must_use]
+    pub fn script(&self) -> String {
+        let Self { key, first, .. } = self;
+        format!("# The crash of {} {} {}.\n{}", key.server, moment(first.call.as_ref()), first.outcome(), first.script)
+    }
+}
+
+impl Display for CrashReport {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        self.groups.iter().try_for_each(|group| writeln!(formatter, "{group}"))?;
+        self.vacuous.iter().try_for_each(|reason| writeln!(formatter, "undecided: {reason}"))?;
+        let Self { points, tested, failed, undecided, .. } = self;
+        let of_all = if tested < points { format!(" of {points}") } else { String::new() };
+        let seeds = if self.seeds.len() > 1 { format!(", seeds: {}", self.seeds.len()) } else { String::new() };
+        let undecided = if *undecided > 0 { format!(", undecided: {undecided}") } else { String::new() };
+        writeln!(formatter, "crash points: {tested}{of_all}{seeds}, failed: {failed}{undecided}")
+    }
+}
+
+impl Display for PointGroup {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        let Self { key, count, calls, first, saved } = self;
+        let verdict = if key.is_undecided { "undecided" } else { "failed" };
+        writeln!(
+            formatter,
+            "{verdict}: {} of {} {}",
+            counted(*count, "crash point"),
+            key.server,
+            moment(key.before.as_ref())
+        )?;
+        calls.iter().take(LISTED_SEEDS).try_for_each(|calls| writeln!(formatter, "  {calls}"))?;
+        if calls.len() > LISTED_SEEDS {
+            writeln!(formatter, "  and {}", counted((calls.len() - LISTED_SEEDS) as u64, "more seed"))?;
+        }
+        writeln!(formatter, "  the crash at call {} {}", first.number, first.outcome())?;
+        writeln!(formatter, "  {}", first.text.replace('\n', "\n  "))?;
+        let Some(path) = saved else { return Ok(()) };
+        writeln!(formatter, "  saved: {}\n  repeat: {}", shell_word(path), ShellCommand::new("master -v").script(path))
+    }
+}
+
+impl Display for SeedCalls {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        let range =
+            |(first, last): &(u64, u64)| if first == last { first.to_string() } else { format!("{first}..{last}") };
+        let mut parts: Vec<_> = self.ranges.iter().take(LISTED_RANGES).map(range).collect();
+        let rest: u64 = self.ranges.iter().skip(LISTED_RANGES).map(|(first, last)| last - first + 1).sum();
+        parts.extend((rest > 0).then(|| format!("and {rest} more")));
+        let noun = if matches!(self.ranges[..], [(first, last)] if first == last) { "call" } else { "calls" };
+        write!(formatter, "seed {}, {noun} {}", self.seed, parts.join(", "))
+    }
+}
+
+fn moment(call: Option<impl Display>) -> String {
+    call.map_or_else(|| "after its last disk call".to_owned(), |call| format!("before `{call}`"))
+}
+
+fn ranges(numbers: &BTreeSet<u64>) -> Vec<(u64, u64)> {
+    let numbers: Vec<_> = numbers.iter().copied().collect();
+    numbers.chunk_by(|one, next| one + 1 == *next).map(|run| (run[0], run[run.len() - 1])).collect()
+}
+
+/// Replaces each number by `*`, so that the segments of a log have one name.
+fn without_numbers(text: &str) -> String {
+    let letters: Vec<_> = text.chars().collect();
+    let mut masked = Vec::new();
+    for run in letters.chunk_by(|one, next| one.is_ascii_hexdigit() == next.is_ascii_hexdigit()) {
+        let is_number = run.len() >= HEXADECIMAL_DIGITS && run.iter().any(char::is_ascii_digit);
+        masked.extend(run.iter().map(|letter| if is_number || letter.is_ascii_digit() { '*' } else { *letter }));
+    }
+    masked.dedup_by(|next, one| (*one, *next) == ('*', '*'));
+    masked.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_in_file_names_collapse() {
+        for (name, expected) in [
+            ("sync wal/000012.log", "sync wal/*.log"),
+            ("write pg_wal/00000001000000000000000A", "write pg_wal/*"),
+            ("rename 0.tmp to 000000000000000f-0000000000000a1b.wal", "rename *.tmp to *-*.wal"),
+            ("create base/5/face2.db", "create base/*/face*.db"),
+            ("sync .", "sync ."),
+        ] {
+            assert_eq!(without_numbers(name), expected);
+        }
+    }
+
+    #[test]
+    fn calls_are_listed_as_a_bounded_number_of_ranges() {
+        let text =
+            |numbers: &[u64]| SeedCalls { seed: 7, ranges: ranges(&numbers.iter().copied().collect()) }.to_string();
+        assert_eq!(text(&[4]), "seed 7, call 4");
+        assert_eq!(text(&[1, 2, 3, 5, 7, 8]), "seed 7, calls 1..3, 5, 7..8");
+        let odd: Vec<_> = (1..30).step_by(2).chain([30]).collect();
+        assert!(text(&odd).ends_with("17, 19, and 6 more"), "{}", text(&odd));
+    }
+}

@@ -1,0 +1,476 @@
+//! Runs one case, and compares repeated runs with each other, and the run with its golden files.
+
+use std::num::NonZeroU32;
+use std::path::Path;
+use std::process::ExitStatus;
+use std::sync::mpsc::{Sender, channel};
+
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_record::{KeptRecords, saved_files};
+
+use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
+use crate::comparison::{self, accepted, compare, expect_own, kind_of};
+use crate::discovery::ScriptSelection;
+use crate::divergence::{Divergence, RunPair};
+use crate::earlier_rules::{ComparedRun, EarlierRules};
+use crate::evidence::RunEvidence;
+use crate::folder::{LockedGolden, golden_files, interrupted};
+use crate::header::GoldenKind;
+use crate::message_count::explain_count;
+use crate::mode::Mode;
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
+use crate::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
+use crate::run_page::{PageDrawer, time_of_line};
+use crate::variation::variations;
+use crate::wall_time::WallTime;
+
+/// Runs cases, and compares their output with golden files.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CaseRunner<'a> {
+    pub(super) selection: &'a ScriptSelection,
+    pub(super) starter: &'a RunStarter,
+    pub(super) mode: Mode,
+    pub(super) earlier_rules: EarlierRules,
+    pub(super) new_goldens: Option<GoldenKind>,
+    pub(super) repeat: NonZeroU32,
+    /// The temporary folder in which runs write their snapshots.
+    pub(super) temporary: &'a Path,
+    /// The place for the records of runs that did not pass, if these are kept.
+    pub(super) kept: Option<&'a KeptRecords>,
+    /// Draws the pages of runs that did not pass, if a report needs them.
+    pub(super) pages: Option<&'a PageDrawer>,
+    /// The channel to the thread that reports.
+    pub(super) progress: &'a Sender<Progress>,
+}
+
+/// A message from a thread that runs cases to the thread that reports.
+#[derive(Debug)]
+pub(super) enum Progress {
+    /// Golden files are about to be written from a run in which operations were not answered. The reporting thread
+    /// sends an answer once it has told the user, and only then are the files written.
+    Accepts(Box<CaseOutcome>, Sender<()>),
+    /// The case at this position has finished.
+    Finished(usize, Box<CaseOutcome>),
+}
+
+/// The records of the runs of a case.
+struct CaseRecords {
+    first: TemporaryDirectory,
+    /// The record of a repeated run that differs from the first.
+    differing: Option<TemporaryDirectory>,
+    /// Whether the outcome is about the repeated run.
+    is_about_repeated: bool,
+}
+
+impl CaseRunner<'_> {
+    /// Runs and compares one case. `position` is its place among all cases.
+    pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
+        let mut outcome = CaseOutcome {
+            case: case.clone(),
+            status: CaseStatus::Passed,
+            end: None,
+            wall: WallTime::default(),
+            golden: GoldenKind::default(),
+            findings: Vec::new(),
+            stderr: String::new(),
+            evidence: RunEvidence::default(),
+            run: None,
+            notice: None,
+            accept: None,
+            repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
+        };
+        match self.run_and_compare(&mut outcome) {
+            Ok(records) if !self.starter.processes.is_shutting_down() => {
+                self.add_evidence(&mut outcome, position, &records);
+            }
+            Ok(_) => {}
+            Err(failure) => {
+                outcome.status = CaseStatus::Environment;
+                outcome.findings.push(problem(&case.script, failure.to_string()));
+            }
+        }
+        outcome
+    }
+
+    /// Adds what the records say about a case that did not pass, and keeps those that explain something.
+    fn add_evidence(&self, outcome: &mut CaseOutcome, position: usize, records: &CaseRecords) {
+        let (first, differing) = (records.first.path(), records.differing.as_ref().map(TemporaryDirectory::path));
+        let record = differing.filter(|_| records.is_about_repeated).unwrap_or(first);
+        if outcome.status.needs_evidence() {
+            outcome.evidence.page =
+                self.pages.map(|pages| pages.draw(self.starter, (position, &outcome.case), (record, outcome)));
+            outcome.evidence.add_logs(record, &outcome.stderr);
+        }
+        // An interruption may have come during the drawing, and then no report would name a kept record.
+        let Some(kept) = self.kept.filter(|_| !self.starter.processes.is_shutting_down()) else { return };
+        match differing {
+            Some(differing) => outcome.evidence.keep_both([first, differing], record, kept),
+            None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept),
+            None => {}
+        }
+    }
+
+    fn run_and_compare(&self, outcome: &mut CaseOutcome) -> Result<CaseRecords, SystemError> {
+        let mut first = self.run_once(outcome, Revision::Latest)?;
+        outcome.end = Some(first.end);
+        outcome.run.clone_from(&first.outcome);
+        let files = self.compared_files(outcome, &mut first)?;
+        let mut differing = None;
+        for number in 2..=self.repeat.get() {
+            let mut run = self.run_once(outcome, Revision::Latest)?;
+            let again = self.compared_files(outcome, &mut run)?;
+            outcome.findings = variations(&outcome.case, number, [(first.end, &files), (run.end, &again)])?;
+            let records = [first.record.path(), run.record.path()];
+            let outcomes = [first.outcome.as_ref(), run.outcome.as_ref()];
+            let pair = RunPair { script: &outcome.case.script, number, records, outcomes };
+            if !outcome.findings.is_empty() {
+                outcome.evidence.divergence = Some(pair.explain());
+                outcome.status = CaseStatus::NotDeterministic;
+                // The standard error of a failed run explains more than that of one that passed.
+                let is_about_repeated = first.end.success();
+                outcome.stderr = stderr_of_script(if is_about_repeated { &run } else { &first });
+                outcome.repeat = self.repeating_command(&outcome.case);
+                return Ok(CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated });
+            }
+            // The first run with other events is reported, or else the first with other output.
+            let known = outcome.evidence.divergence.as_ref().map(Divergence::is_in_events);
+            if known != Some(true)
+                && !self.starter.processes.is_shutting_down()
+                && let Some(found) = pair.compare().filter(|found| known.is_none() || found.is_in_events())
+            {
+                (outcome.evidence.divergence, differing) = (Some(found), Some(run.record));
+            }
+        }
+        // This is no failure: golden files may allow for random values, and a program may log its real path.
+        if let Some(summary) = outcome.evidence.divergence.as_ref().map(|divergence| divergence.summary.clone()) {
+            outcome.add_notice(&summary);
+            if first.end.success() {
+                outcome.repeat = self.repeating_command(&outcome.case);
+            }
+        }
+        outcome.status = CaseStatus::of_end(first.end);
+        if outcome.status == CaseStatus::Passed
+            && outcome.golden != GoldenKind::Expectations
+            && let Some(run) = &mut outcome.run
+        {
+            run.note_golden_file();
+            if run.verdict == Verdict::Undecided {
+                outcome.status = CaseStatus::Undecided;
+            }
+        }
+        if outcome.status == CaseStatus::Passed
+            && self.mode != Mode::Compare
+            && self.new_goldens.is_some_and(|kind| kind != outcome.golden)
+        {
+            let path = outcome.case.golden.join(TRANSCRIPT);
+            outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
+        }
+        if outcome.status != CaseStatus::Passed {
+            outcome.stderr = stderr_of_script(&first);
+            outcome.findings.extend(problem_of_end(&outcome.case.script, first.end));
+        }
+        // A run that did not pass is compared too, because the differences may explain its failure.
+        match outcome.status {
+            CaseStatus::Passed => self.compare_files(outcome, &files)?,
+            _ => self.add_differences(outcome, &files)?,
+        }
+        if self.mode == Mode::Compare {
+            self.try_earlier_revisions(outcome, &first, &files)?;
+        }
+        if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
+            && path.ends_with(TRANSCRIPT)
+        {
+            outcome.evidence.new_types = first.sent.and_then(|sent| explain_count(difference, &sent));
+        }
+        outcome.evidence.moment = moment_of_difference(outcome, &files);
+        Ok(CaseRecords { first: first.record, differing, is_about_repeated: false })
+    }
+
+    /// Lets the case pass with a notice if it passes under an earlier revision. Otherwise the outcome stays that of the
+    /// current revision.
+    fn try_earlier_revisions(
+        &self,
+        outcome: &mut CaseOutcome,
+        first: &RunResult,
+        files: &GoldenFiles,
+    ) -> Result<(), SystemError> {
+        let Some(script) = &first.outcome else { return Ok(()) };
+        let differs = match outcome.status {
+            CaseStatus::Differs => true,
+            CaseStatus::Failed | CaseStatus::Undecided => findings(&outcome.case, files)?.iter().any(is_difference),
+            _ => false,
+        };
+        let current = ComparedRun { outcome: script, verdict: CaseStatus::of_end(first.end).verdict(), differs };
+        let matching = self.earlier_rules.find_match(current, |revision| {
+            let mut run = self.run_once(outcome, revision)?;
+            let files = self.compared_files(outcome, &mut run)?;
+            Ok((run.end.success() && findings(&outcome.case, &files)?.is_empty()).then_some(run))
+        })?;
+        if let Some(run) = matching {
+            let accept = self.command(&outcome.case).literal("--accept");
+            outcome.add_notice(&current.notice(format_args!("to update them, run: {accept}")));
+            (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
+            outcome.findings.clear();
+            outcome.stderr.clear();
+        }
+        Ok(())
+    }
+
+    /// Returns the files of a run in the form in which golden files contain them. In place of the transcript this may
+    /// be only what was printed.
+    fn compared_files(&self, outcome: &mut CaseOutcome, run: &mut RunResult) -> Result<GoldenFiles, SystemError> {
+        let (mut files, printed) = (std::mem::take(&mut run.files), run.printed.take());
+        let golden = read(&outcome.case.golden.join(TRANSCRIPT))?;
+        let transcript = files.remove(TRANSCRIPT).flatten();
+        let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case.script);
+        outcome.golden = match (&golden, self.new_goldens) {
+            (Some(golden), _) => kind_of(golden),
+            (None, Some(kind)) => kind,
+            // A script that prints nothing and has checks of its own needs no golden file: the checks decide.
+            (None, None) if self.mode == Mode::Compare && needs_none() => {
+                outcome.golden = GoldenKind::Expectations;
+                return Ok(files);
+            }
+            // On a machine without a supervisor, the times in a transcript are those of the wall clock.
+            (None, None) if has_network(&outcome.case.script) => GoldenKind::Printed,
+            (None, None) => GoldenKind::Transcript,
+        };
+        let held = match outcome.golden {
+            GoldenKind::Transcript => transcript,
+            GoldenKind::Printed => printed,
+            // Such a golden file contains nothing of the run, so it is compared with itself.
+            GoldenKind::Expectations => Some(golden.clone().unwrap_or_default()),
+        };
+        let is_new = golden.is_none() && outcome.golden != GoldenKind::Transcript;
+        let new = |held: Vec<u8>| outcome.golden.golden(&String::from_utf8_lossy(&held)).into_bytes();
+        files.insert(TRANSCRIPT.to_owned(), if is_new { held.map(new) } else { held });
+        Ok(files)
+    }
+
+    fn run_once(&self, outcome: &mut CaseOutcome, revision: Revision) -> Result<RunResult, SystemError> {
+        let run = self.starter.run(&outcome.case, revision, self.temporary)?;
+        outcome.wall += run.wall_time;
+        saved_files(run.record.path()).lines().for_each(|warning| outcome.add_notice(warning));
+        Ok(run)
+    }
+
+    /// Adds the difference in the transcript to the outcome of a run that did not pass. It does not change the
+    /// status, but helps to explain the failure.
+    fn add_differences(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
+        // A run with a mistake, or with a failure of the machine, has ended too early for a useful comparison.
+        if matches!(outcome.status, CaseStatus::Mistake | CaseStatus::Environment) {
+            return Ok(());
+        }
+        let is_shown = |finding: &Finding| is_difference(finding) && finding.path.ends_with(TRANSCRIPT);
+        outcome.findings.extend(findings(&outcome.case, files)?.into_iter().filter(is_shown));
+        Ok(())
+    }
+
+    fn compare_files(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
+        let findings = findings(&outcome.case, files)?;
+        if let Some(fault) = vacuous_golden(outcome, files, &findings) {
+            outcome.status = CaseStatus::Failed;
+            outcome.repeat = self.command(&outcome.case).to_string();
+            let path = outcome.case.golden.join(TRANSCRIPT);
+            outcome.findings.push(Finding { path, what: FindingKind::Fault(fault) });
+            return Ok(());
+        }
+        let is_problem = |finding: &Finding| matches!(finding.what, FindingKind::Problem(_));
+        outcome.status = match findings.as_slice() {
+            [] => return Ok(()),
+            some if some.iter().any(is_problem) => CaseStatus::Failed,
+            // A case is new only if it has no golden file at all. Otherwise it lacks a single snapshot, which is a
+            // difference.
+            [one, ..]
+                if matches!(one.what, FindingKind::Missing { .. })
+                    && golden_files(&outcome.case.golden)?.is_empty() =>
+            {
+                CaseStatus::New
+            }
+            _ => CaseStatus::Differs,
+        };
+        match self.mode {
+            Mode::Accept(_) if outcome.status != CaseStatus::Failed => self.accept(outcome, &findings, files),
+            Mode::Accept(_) | Mode::Compare => {
+                if outcome.status != CaseStatus::Failed {
+                    // `master test` and not `master run`, because the run itself would pass.
+                    outcome.repeat = self.command(&outcome.case).to_string();
+                    let must_be_edited = |finding: &Finding| matches!(&finding.what, FindingKind::Fault(fault) if fault.must_be_edited());
+                    let accept = || self.command(&outcome.case).literal("--accept").to_string();
+                    outcome.accept = (!findings.iter().any(must_be_edited)).then(accept);
+                }
+                outcome.findings.extend(findings);
+                Ok(())
+            }
+        }
+    }
+
+    /// Writes and removes golden files until they match the output of this run.
+    fn accept(&self, outcome: &mut CaseOutcome, findings: &[Finding], files: &GoldenFiles) -> Result<(), SystemError> {
+        if outcome.unanswered().is_some() {
+            self.tell_of_unanswered(outcome)?;
+        }
+        let folder = LockedGolden::acquire(&outcome.case.golden, &self.starter.processes)?;
+        outcome.status = CaseStatus::Accepted;
+        for Finding { path, what } in findings {
+            let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");
+            let what = match files.get(name) {
+                // The script no longer makes this snapshot.
+                None => match expect_own(name, &read(path)?.unwrap_or_default()) {
+                    Ok(()) => {
+                        folder.remove(name)?;
+                        FindingKind::Removed
+                    }
+                    Err(fault) => {
+                        outcome.status = CaseStatus::Differs;
+                        FindingKind::Fault(fault)
+                    }
+                },
+                Some(bytes) => match accepted(name, read(path)?.as_deref(), text(bytes).expect("it was compared")) {
+                    Ok(text) => {
+                        folder.write(name, &text)?;
+                        FindingKind::Written
+                    }
+                    Err(fault) => {
+                        outcome.status = CaseStatus::Differs;
+                        // The fault is reported below, so that only a difference must be added here.
+                        if !matches!(what, FindingKind::Fault(_)) {
+                            outcome.findings.push(Finding { path: path.clone(), what: what.clone() });
+                        }
+                        FindingKind::Fault(fault)
+                    }
+                },
+            };
+            outcome.findings.push(Finding { path: path.clone(), what });
+        }
+        Ok(())
+    }
+
+    /// Tells the user that golden files are about to be accepted from a run with unanswered operations. Fails if the
+    /// reporting thread has ended, because the runner is exiting then.
+    fn tell_of_unanswered(&self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let (answer, is_told) = channel();
+        let was_sent = self.progress.send(Progress::Accepts(Box::new(outcome.clone()), answer)).is_ok();
+        if was_sent && is_told.recv().is_ok() {
+            return Ok(());
+        }
+        let attempt = || format!("accept {}", outcome.case.golden.display());
+        Err(SystemError::while_trying(attempt)(interrupted()))
+    }
+
+    /// Returns the `master test` command line that runs the case again.
+    fn command(&self, case: &Case) -> ShellCommand {
+        let ScriptSelection { scripts, snapshots, .. } = self.selection;
+        let folders = [("--scripts", scripts, SCRIPTS), ("--snapshots", snapshots, SNAPSHOTS)].into_iter();
+        let folders = folders.filter(|(_, folder, default)| *folder != Path::new(default));
+        let test = folders.fold(ShellCommand::new("master test"), |test, (name, folder, _)| test.option(name, folder));
+        self.with_case(test.flag("--no-earlier-rules", self.earlier_rules == EarlierRules::Refused), case)
+    }
+
+    fn repeating_command(&self, case: &Case) -> String {
+        self.command(case).option("--repeat", self.repeat.to_string()).to_string()
+    }
+
+    /// Adds the options of the runs and the arguments of the case to a command.
+    fn with_case(&self, command: ShellCommand, case: &Case) -> ShellCommand {
+        let options = self.starter.options.iter().flat_map(|option| option.split(' '));
+        command
+            .arguments(options)
+            .script(&case.script)
+            .optional("--protocol", case.protocol.map(|protocol| protocol.name))
+    }
+}
+
+/// The default folder of scripts, and the name of the option that changes it.
+pub const SCRIPTS: &str = "scripts";
+/// The default folder of golden files, and the name of the option that changes it.
+pub const SNAPSHOTS: &str = "snapshots";
+
+/// Returns a fault if the golden file holds nothing of the run, and the script checks nothing itself.
+fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Finding]) -> Option<GoldenFault> {
+    // A new golden file already has its header.
+    let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
+    let prints_nothing = files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty));
+    let fault = match outcome.golden {
+        GoldenKind::Expectations => GoldenFault::ChecksNothing,
+        GoldenKind::Printed
+            if prints_nothing
+                && !runs_program(&outcome.case.script)
+                && findings.iter().all(|one| one.what.difference().is_none()) =>
+        {
+            GoldenFault::PrintsNothing
+        }
+        GoldenKind::Printed | GoldenKind::Transcript => return None,
+    };
+    (!can_fail(&outcome.case.script)).then_some(fault)
+}
+
+fn is_difference(finding: &Finding) -> bool {
+    matches!(finding.what, FindingKind::Differs(_))
+}
+
+fn problem(path: &Path, words: String) -> Finding {
+    Finding { path: path.to_owned(), what: FindingKind::Problem(words) }
+}
+
+/// Returns the standard error of a run without the lines about repeating and accepting, which the runner prints itself.
+fn stderr_of_script(run: &RunResult) -> String {
+    const OMITTED_PREFIXES: [&str; 2] = ["repeat: ", "accepted: "];
+    let text = run.stderr.text();
+    text.split_inclusive('\n').filter(|line| !OMITTED_PREFIXES.iter().any(|start| line.starts_with(start))).collect()
+}
+
+/// Returns a finding for an end of the run that its standard error does not explain.
+fn problem_of_end(script: &Path, end: ExitStatus) -> Option<Finding> {
+    let how = end_in_words(end);
+    match end.code().map(Verdict::of_exit_code) {
+        None => Some(problem(script, format!("the run {how}"))),
+        Some(None) => Some(problem(script, format!("the run {how}, which is a bug in splitbrain"))),
+        Some(Some(_)) => None,
+    }
+}
+
+/// Returns the virtual time at which the transcript of a run first differs from its golden file, in seconds.
+fn moment_of_difference(outcome: &CaseOutcome, files: &GoldenFiles) -> Option<String> {
+    // Printed lines have no times, and a run that failed has a moment that explains more.
+    if outcome.golden != GoldenKind::Transcript || outcome.status != CaseStatus::Differs {
+        return None;
+    }
+    let finding = outcome.findings.iter().find(|finding| finding.path.ends_with(TRANSCRIPT))?;
+    let transcript = text(files.get(TRANSCRIPT)?).ok()?;
+    time_of_line(transcript, finding.what.difference()?.first_found_line()).map(str::to_owned)
+}
+
+/// Compares all golden files of a case with the output of its run. The finding about the transcript comes first.
+fn findings(case: &Case, files: &GoldenFiles) -> Result<Vec<Finding>, SystemError> {
+    let mut findings = Vec::new();
+    let (transcript, snapshots): (Vec<_>, Vec<_>) = files.iter().partition(|(name, _)| *name == TRANSCRIPT);
+    for (name, bytes) in transcript.into_iter().chain(snapshots) {
+        let path = case.golden.join(name);
+        let found = match text(bytes) {
+            Ok(found) => found,
+            Err(words) => {
+                findings.push(problem(&path, words.to_owned()));
+                continue;
+            }
+        };
+        let mismatch = compare(read(&path)?.as_deref(), found);
+        findings.extend(mismatch.map(|what| Finding { path, what }));
+    }
+    let made = |name: &String| files.contains_key(name);
+    let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !made(name));
+    findings.extend(not_made.map(|name| Finding { path: case.golden.join(name), what: FindingKind::NotMade }));
+    Ok(findings)
+}
+
+/// Returns the output as text, or the reason why it cannot be a golden file.
+pub(super) fn text(bytes: &Option<Vec<u8>>) -> Result<&str, &'static str> {
+    let bytes = bytes.as_ref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")?;
+    std::str::from_utf8(bytes).map_err(|_| "the output of the run is not valid UTF-8, which a golden file requires")
+}
+
+pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
+    comparison::read(path).map_err(SystemError::while_trying(|| format!("read the golden file {}", path.display())))
+}

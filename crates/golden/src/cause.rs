@@ -1,0 +1,313 @@
+//! Finds the one line that explains best why a case did not pass, and the whole explanation that follows it.
+//!
+//! Many readers of reports show only the first line. If a node died, that line is from its log, such as `SyntaxError:
+//! invalid syntax`.
+
+use std::ops::Range;
+use std::path::Path;
+
+use splitbrain_core::gap::Gap;
+use splitbrain_core::trace::{FailureKind, StopReason};
+use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
+
+use crate::difference::{DiffSide, TextDiff};
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+
+/// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
+const OF_LOG: &str = "  | ";
+/// Prefixes of log lines that state why a program ended, in several languages.
+const BEGINNINGS: [&str; 5] = ["panic: ", "fatal error: ", "error: ", "Error: ", "Exception in thread "];
+/// The endings of the names of errors, such as `SyntaxError`.
+const ERROR_NAMES: [&str; 2] = ["Error", "Exception"];
+
+/// Returns in one line why a case did not pass, or `None` if it passed.
+pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
+    if outcome.status.is_passed() {
+        return None;
+    }
+    let told = cause_from_run(outcome).map(|cause| cause.text);
+    let cause = told.or_else(|| outcome.findings.iter().map(cause_of_finding).next())?;
+    let divergence = outcome.evidence.divergence.as_ref().filter(|_| outcome.status == CaseStatus::NotDeterministic);
+    Some(divergence.map_or_else(|| cause.clone(), |divergence| format!("{cause}; {}", divergence.summary)))
+}
+
+/// Returns why a case did not pass, in several lines, the cause first. If the run itself names the cause, the
+/// differences of its transcript are left out, because they contain the same.
+pub(super) fn explanation(outcome: &CaseOutcome) -> String {
+    let CaseOutcome { findings, stderr, .. } = outcome;
+    let told = cause_from_run(outcome);
+    let is_new = |finding: &&Finding| told.is_none() || finding.what.difference().is_none();
+    let found: String = findings.iter().filter(is_new).map(in_lines).collect();
+    let found = found + &outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
+    match &told {
+        Some(cause) => with_cause_first(stderr, cause) + &found,
+        None => found + stderr,
+    }
+}
+
+/// Formats a finding with its path and the lines that differ.
+fn in_lines(Finding { path, what }: &Finding) -> String {
+    let place = what.line().map(|line| format!(":{line}")).unwrap_or_default();
+    let difference = what.difference().map(ToString::to_string).unwrap_or_default();
+    format!("{}{place}: {}\n{difference}", path.display(), what.sentence())
+}
+
+/// Returns the cause if the run itself did not pass. `None` if only a comparison with a golden file or another run
+/// failed.
+fn cause_from_run(outcome: &CaseOutcome) -> Option<RunCause> {
+    match outcome.status {
+        CaseStatus::Passed
+        | CaseStatus::Accepted
+        | CaseStatus::New
+        | CaseStatus::Differs
+        | CaseStatus::NotDeterministic => None,
+        CaseStatus::Mistake
+        | CaseStatus::Failed
+        | CaseStatus::NodeFault
+        | CaseStatus::Undecided
+        | CaseStatus::Environment => cause_of_run(outcome.run.as_ref(), &outcome.case.script, &outcome.stderr),
+    }
+}
+
+/// Returns the cause, followed by the standard error of the run without the lines that contain the cause.
+fn with_cause_first(stderr: &str, RunCause { text, lines }: &RunCause) -> String {
+    let rest = stderr.lines().filter(|line| !lines.iter().any(|known| known == line));
+    std::iter::once(text.as_str()).chain(rest).map(|line| format!("{line}\n")).collect()
+}
+
+fn cause_of_finding(Finding { path, what }: &Finding) -> String {
+    let difference = what.difference().and_then(first_difference);
+    format!("{}: {}", path.display(), difference.unwrap_or_else(|| what.sentence()))
+}
+
+/// Describes the first line of each side that differs.
+pub(super) fn first_difference(difference: &TextDiff) -> Option<String> {
+    let lines = &difference.hunks.first()?.lines;
+    let first = |side| lines.iter().find(|line| line.side == side).map(|line| format!("`{}`", line.text.trim()));
+    let nothing = || "nothing".to_owned();
+    let (golden, found) = (first(DiffSide::Golden), first(DiffSide::Found));
+    let line = difference.first_line();
+    Some(format!("line {line}: expected {}, found {}", golden.unwrap_or_else(nothing), found.unwrap_or_else(nothing)))
+}
+
+/// The reason why a run did not pass.
+#[derive(Debug, PartialEq, Eq)]
+struct RunCause {
+    text: String,
+    /// The lines of standard error that contain the reason.
+    lines: Vec<String>,
+}
+
+/// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
+/// A script that was not
+/// executed has a mistake, which only standard error contains.
+fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
+    let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, gaps, .. }) = run else {
+        let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;
+        return Some(RunCause { text: mistake.to_owned(), lines: vec![mistake.to_owned()] });
+    };
+    let of_gap = |gap: &Gap| RunCause {
+        lines: vec![gap.in_script(script.display())],
+        ..cause_in_words("", &gap.located(script.display()), None)
+    };
+    let undecided = gaps.iter().find(|gap| gap.is_undecided());
+    match (stopped, findings.first(), unanswered) {
+        (Some(reason), _, _) => Some(cause_in_words("error: ", reason, *stop_reason)),
+        (None, Some(finding), _) => Some(cause_of_failure(finding, script)),
+        (None, None, _) if undecided.is_some() => undecided.map(of_gap),
+        (None, None, Some(unanswered)) => {
+            let text = format!("{UNANSWERED}{unanswered}");
+            Some(RunCause { lines: vec![text.clone()], text })
+        }
+        (None, None, None) => gaps.first().map(of_gap),
+    }
+}
+
+/// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
+fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
+    let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line), None);
+    // Standard error has this label before a finding.
+    cause.lines[0].insert_str(0, "failed: ");
+    let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
+    let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
+    if let Some(problem) = finding.evidence.first().filter(|_| lacks_cause) {
+        cause.text = format!("{}: {}", cause.text.trim_end_matches(':'), on_its_own(problem, &finding.evidence[1..]));
+        cause.lines.push(format!("  {problem}"));
+    }
+    cause
+}
+
+/// Returns the first line of a problem for a place where nothing follows it. If it refers to the last of the indented
+/// lines below it, it quotes that line.
+fn on_its_own(problem: &str, rest: &[String]) -> String {
+    let problem = problem.trim().trim_end_matches(':');
+    match (problem.strip_suffix(" below"), rest.iter().take_while(|line| line.starts_with(' ')).last()) {
+        (Some(start), Some(last)) => format!("{start}, {}", last.split_whitespace().collect::<Vec<_>>().join(" ")),
+        _ => problem.to_owned(),
+    }
+}
+
+/// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
+/// node, the line of the log that names an error comes first, because it explains more.
+fn cause_in_words(label: &str, reason: &str, stop: Option<StopReason>) -> RunCause {
+    let first = reason.lines().next().unwrap_or_default();
+    let said = format!("{label}{first}");
+    let log: Vec<_> = reason.lines().filter(|line| line.starts_with(OF_LOG)).collect();
+    let texts: Vec<_> = log.iter().map(|line| line[OF_LOG.len()..].trim()).collect();
+    // Without a line that names an error, the last line of the log of a node that died is the best one.
+    let last =
+        || log.len().checked_sub(1).filter(|_| stop.is_some_and(StopReason::is_death)).map(|last| last..last + 1);
+    let Some(named) = cause_in_log(&texts).or_else(last) else {
+        return RunCause { text: said.clone(), lines: vec![said] };
+    };
+    let text = format!("{} ({first})", texts[named.clone()].join(" "));
+    let lines = log[named].iter().map(|line| (*line).to_owned());
+    RunCause { text, lines: std::iter::once(said).chain(lines).collect() }
+}
+
+/// Returns the last line that names an error. If it ends with a colon, as panics of Rust do, the next line belongs to
+/// it.
+fn cause_in_log(log: &[&str]) -> Option<Range<usize>> {
+    let place = log.iter().rposition(|line| names_error(line))?;
+    let has_rest = log[place].ends_with(':') && place + 1 < log.len();
+    Some(place..place + 1 + usize::from(has_rest))
+}
+
+fn names_error(line: &str) -> bool {
+    let is_name = |word: &str| ERROR_NAMES.iter().any(|end| word.trim_end_matches([':', ')']).ends_with(end));
+    // A stack frame of JavaScript or Java may contain the name of an error, and does not explain it.
+    let is_frame = line.starts_with("at ");
+    !is_frame
+        && (BEGINNINGS.iter().any(|begin| line.starts_with(begin))
+            || line.contains(" panicked at ")
+            || line.split(' ').any(is_name))
+}
+
+#[cfg(test)]
+mod tests {
+    use splitbrain_core::base::{NodeName, Verdict};
+    use splitbrain_sim::experiment::UnansweredOperations;
+
+    use super::*;
+
+    #[test]
+    fn the_log_of_a_node_that_died_says_why_in_every_language() {
+        for (log, cause) in [
+            (
+                "  File \"server.py\", line 1\n    store = {\n            ^\nSyntaxError: '{' was never closed",
+                "SyntaxError: '{' was never closed",
+            ),
+            (
+                "Traceback (most recent call last):\n  File \"s.py\", line 3, in <module>\nlab.Stop: over",
+                "lab.Stop: over",
+            ),
+            (
+                "/lab/server.js:1\nconst = 1\n      ^\n\nSyntaxError: Unexpected token '='\n    at wrapSafe (node:internal)\n\nNode.js v22.1.0",
+                "SyntaxError: Unexpected token '='",
+            ),
+            (
+                "Exception in thread \"main\" java.lang.IllegalStateException: x\n\tat Lab.main(Lab.java:3)\nCaused by: java.io.IOException: y\n\t... 1 more",
+                "Caused by: java.io.IOException: y",
+            ),
+            (
+                "panic: assignment to entry in nil map\n\ngoroutine 1 [running]:\nmain.main()\n\t/lab/main.go:5 +0x1d\nexit status 2",
+                "panic: assignment to entry in nil map",
+            ),
+            (
+                "thread 'main' panicked at src/main.rs:2:5:\nno such key\nnote: run with `RUST_BACKTRACE=1`",
+                "thread 'main' panicked at src/main.rs:2:5: no such key",
+            ),
+            ("sh: 1: pyhton3: not found", "sh: 1: pyhton3: not found"),
+        ] {
+            let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
+            let reason = format!("s1 died: exit status 1\n  the last lines of its log:{log}\n  while x");
+            let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
+            let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, ..outcome() };
+            let stderr = format!("warning: a.txt:1: w\nerror: {reason}\n");
+            let expected = format!("{cause} (s1 died: exit status 1)");
+            let cause = cause_of_run(Some(&run), Path::new("a.txt"), &stderr).expect("it says why");
+            assert_eq!(cause.text, expected);
+            let told = with_cause_first(&stderr, &cause);
+            assert!(
+                told.starts_with(&format!("{expected}\nwarning: a.txt:1: w\n  the last lines of its log:\n")),
+                "{told}"
+            );
+            assert_eq!(told.matches("s1 died").count(), 1, "{told}");
+        }
+    }
+
+    #[test]
+    fn the_first_problem_follows_a_line_that_only_names_the_check() {
+        let violation = || FailureKind::Violation { reason: String::new() };
+        for (kind, text, expected) in [
+            (FailureKind::InvalidWorkload, "g-set is not valid:", "a.txt:4: g-set is not valid: one\n  two\n"),
+            (violation(), "a violation (checked 2 keys)", "a.txt:4: a violation (checked 2 keys): one\n  two\n"),
+            (violation(), "a violation: s1 differs", "a.txt:4: a violation: s1 differs\n  one\n  two\n"),
+        ] {
+            let (check, identifier, text) = (String::new(), String::new(), text.to_owned());
+            let evidence = vec!["one".to_owned(), "two".to_owned()];
+            let finding = ScriptFinding { check, kind, identifier, cause: None, line: 4, text, evidence };
+            let cause = cause_of_failure(&finding, Path::new("a.txt"));
+            assert_eq!(with_cause_first(&format!("failed: a.txt:4: {finding}\n"), &cause), expected);
+        }
+    }
+
+    #[test]
+    fn a_cause_quotes_the_result_that_its_problem_refers_to() {
+        let rest =
+            ["  1 s  c1: write 2: ok", "  2 s  c2: read: 1", "key 1 is wrong", "  3 s  c1: read: 4"].map(String::from);
+        assert_eq!(
+            on_its_own("nothing explains the last result below", &rest),
+            "nothing explains the last result, 2 s c2: read: 1"
+        );
+        assert_eq!(on_its_own("2 writes are lost:", &rest), "2 writes are lost");
+    }
+
+    fn outcome() -> ScriptOutcome {
+        let (findings, stopped, unanswered) = (Vec::new(), None, None);
+        ScriptOutcome {
+            verdict: Verdict::Failed,
+            findings,
+            stopped,
+            stop_reason: None,
+            unanswered,
+            unjudged_promise: None,
+            gaps: Vec::new(),
+            storm: None,
+            server_messages: 0,
+            tested_services: [].into(),
+            depends_on_revision: false,
+            uses_real_time: false,
+            unacknowledged_workloads: 0,
+        }
+    }
+
+    #[test]
+    fn what_stopped_a_run_comes_before_findings_and_these_before_unanswered_operations() {
+        let evidence = vec!["state".to_owned()];
+        let finding = ScriptFinding {
+            check: "expect".to_owned(),
+            kind: FailureKind::Command,
+            identifier: "f".to_owned(),
+            cause: None,
+            line: 4,
+            text: "f".to_owned(),
+            evidence,
+        };
+        let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
+        let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..outcome() };
+        let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };
+        let hangs = "s1: it did not end its answer within 5 s\n  the last lines of its log:\n  | ready";
+        let stopped = ScriptOutcome { stopped: Some(hangs.to_owned()), ..failed.clone() };
+        for (run, expected) in [
+            (Some(stopped), Some("error: s1: it did not end its answer within 5 s")),
+            (Some(failed), Some("a.txt:4: f")),
+            (Some(unanswered), Some("unanswered: 1 operation got no response; it is at a.txt:2")),
+            (Some(outcome()), None),
+            (None, Some("error: unknown command")),
+        ] {
+            let cause = cause_of_run(run.as_ref(), Path::new("a.txt"), "warning: w\nerror: unknown command\n");
+            assert_eq!(cause.map(|cause| cause.text).as_deref(), expected);
+        }
+    }
+}

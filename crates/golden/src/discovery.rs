@@ -1,0 +1,286 @@
+//! Finds all scripts, and selects the cases to run.
+//!
+//! Every file with the extension of a script is a script, except hidden files. A file with another extension that
+//! `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the command line or has a golden file.
+//! Otherwise it is reported as left out. Cases are in the byte order of the scripts' paths. A link to a folder is
+//! followed, unless the link is somewhere in that folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
+
+use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_protocols::Protocol;
+use splitbrain_record::BadLimit;
+
+use crate::case::{Case, ScriptCases, is_script, may_be_script};
+use crate::folder::entries;
+
+/// Which scripts to run.
+#[derive(Clone, Debug)]
+pub struct ScriptSelection {
+    /// The folder that contains all scripts.
+    pub scripts: PathBuf,
+    /// The folder that contains all golden files.
+    pub snapshots: PathBuf,
+    /// The scripts and folders of scripts that were named. If empty, all scripts are selected.
+    pub paths: Vec<PathBuf>,
+    /// Selects only scripts whose path contains one of these texts. If empty, all paths match.
+    pub filters: Vec<String>,
+    /// Selects only the cases of this protocol.
+    pub protocol: Option<&'static Protocol>,
+    /// Selects only the cases of this shard.
+    pub shard: Option<Shard>,
+}
+
+/// The reason why nothing was run.
+#[derive(Debug, thiserror::Error)]
+pub enum DiscoveryError {
+    /// The selected scripts do not exist, or two scripts would share their golden files.
+    #[error("{0}")]
+    Selection(String),
+    /// A limit for the records of failed runs is no number.
+    #[error(transparent)]
+    BadLimit(#[from] BadLimit),
+    /// A system call failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+impl DiscoveryError {
+    /// Returns the verdict that decides the exit code.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self {
+            Self::Selection(_) | Self::BadLimit(_) => Verdict::Mistake,
+            Self::Environment(_) => Verdict::Environment,
+        }
+    }
+}
+
+/// The selected scripts.
+#[derive(Clone, Debug)]
+pub(super) struct FoundScripts {
+    /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
+    /// protocols that the script lists.
+    pub(super) cases: Vec<Case>,
+    /// The folders of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
+    /// but the first.
+    pub(super) goldens: Option<BTreeSet<PathBuf>>,
+    /// Scripts that are not run, because of their extensions.
+    pub(super) left_out: Vec<PathBuf>,
+}
+
+/// Finds the selected scripts.
+///
+/// # Errors
+/// A path is absent, outside the folder of scripts, or not a script; two scripts share a folder of golden files; or a
+/// folder cannot be read.
+pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, DiscoveryError> {
+    let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
+    let named = paths.iter().map(|path| relative_path(path, scripts)).collect::<Result<Vec<_>, _>>()?;
+    let found = all_scripts(scripts, snapshots)?;
+    let case = |script: &PathBuf| Case::new(scripts, snapshots, script);
+    let (all, left_out) = with_usual_names(found, &named, case);
+    let no_script = |path: &Path| {
+        let path = path.display();
+        let rule = "script names must end in .txt, .yaml or .yml, and hidden files are skipped";
+        let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
+        DiscoveryError::Selection(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
+    };
+    if all.is_empty() {
+        return Err(no_script(scripts));
+    }
+    for (path, relative) in paths.iter().zip(&named) {
+        if !all.iter().any(|script| script.starts_with(relative)) {
+            return Err(no_script(path));
+        }
+    }
+    let is_named = |script: &Path| named.is_empty() || named.iter().any(|path| script.starts_with(path));
+    // Paths that were named may cover all scripts, so this does not depend on whether any were named.
+    let is_everything = all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none();
+    // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
+    let reports_strays = is_everything && shard.is_none_or(|shard| shard.index() == 1);
+    let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
+    let is_selected =
+        |(script, cases): &(&PathBuf, &ScriptCases)| is_named(script) && matches_filters(&cases.base, filters);
+    let selected: Vec<_> = all.iter().zip(&script_cases).filter(is_selected).map(|(_, cases)| cases).collect();
+    if selected.is_empty() {
+        let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
+        return Err(DiscoveryError::Selection(format!("no script has {} in its path", filters.join(" or "))));
+    }
+    // Scripts that are not selected matter here too: accepting a selected one would replace their golden files.
+    refuse_shared_goldens(&selected, &script_cases)?;
+    let mut cases: Vec<_> = selected.iter().flat_map(|script| script.cases(*protocol)).collect();
+    if let (Some(protocol), []) = (protocol, cases.as_slice()) {
+        return Err(DiscoveryError::Selection(format!(
+            "none of the selected scripts lists the protocol `{}`",
+            protocol.name
+        )));
+    }
+    let mut position = 0..;
+    cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
+    let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
+    Ok(FoundScripts { cases, goldens, left_out: if reports_strays { left_out } else { Vec::new() } })
+}
+
+/// Divides the files that were found into scripts, and files that are left out. A file is left out if it has an unusual
+/// extension, was not named, and has no golden file of its own. The second list contains only files that can be parsed
+/// as scripts.
+fn with_usual_names(
+    found: Vec<PathBuf>,
+    named: &[PathBuf],
+    case: impl Fn(&PathBuf) -> Case,
+) -> (Vec<PathBuf>, Vec<PathBuf>) {
+    let usual: BTreeSet<_> = found.iter().filter(|path| is_script(path)).map(|path| path.with_extension("")).collect();
+    let mut left_out = Vec::new();
+    let mut is_taken = |script: &PathBuf| {
+        if is_script(script) || named.contains(script) {
+            return true;
+        }
+        let cases = ScriptCases::of(case(script));
+        // The golden file of `a` belongs to `a.txt` if that exists, and not to `a.json`.
+        let is_taken = !usual.contains(&script.with_extension("")) && cases.has_golden();
+        // A file that cannot be parsed as a script is probably something else. It is not worth a remark.
+        left_out.extend((!is_taken && cases.is_sound()).then_some(cases.base.script));
+        is_taken
+    };
+    let taken = found.into_iter().filter(|script| is_taken(script)).collect();
+    (taken, left_out)
+}
+
+fn matches_filters(case: &Case, filters: &[String]) -> bool {
+    let path = case.script.display().to_string();
+    filters.is_empty() || filters.iter().any(|filter| path.contains(filter))
+}
+
+/// Returns a path relative to the folder of scripts. Links are resolved only if the path as typed is not below that
+/// folder.
+fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError> {
+    if fs::symlink_metadata(path).is_err() {
+        return Err(DiscoveryError::Selection(format!(
+            "{}: no such file or directory; expected a script or directory under {}, or use --filter to select by name",
+            path.display(),
+            scripts.display()
+        )));
+    }
+    let as_typed = absolute(path).strip_prefix(absolute(scripts)).map(Path::to_owned).ok();
+    let resolved = || {
+        let (path, scripts) = (fs::canonicalize(path).ok()?, fs::canonicalize(scripts).ok()?);
+        path.strip_prefix(scripts).map(Path::to_owned).ok()
+    };
+    let elsewhere = || {
+        DiscoveryError::Selection(format!(
+            "{} is outside the scripts directory ({}); run from the directory that contains it, or use \
+             --scripts and --snapshots",
+            path.display(),
+            scripts.display()
+        ))
+    };
+    as_typed
+        // With `..` in it, a path may lead out of the folder of scripts. Only resolving it tells.
+        .filter(|relative| !relative.components().any(|part| part == Component::ParentDir))
+        .or_else(resolved)
+        .ok_or_else(elsewhere)
+}
+
+/// Returns the absolute path without `.` in it, and without resolving links.
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// Fails if a selected script and another script would have their golden files in the same folder.
+fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Result<(), DiscoveryError> {
+    let selected: BTreeSet<_> = selected.iter().map(|script| &script.base.script).collect();
+    let is_selected = |one: &Case, other: &Case| selected.contains(&one.script) || selected.contains(&other.script);
+    let mut by_golden: BTreeMap<&Path, &Case> = BTreeMap::new();
+    for ScriptCases { base, .. } in all {
+        if let Some(other) = by_golden.insert(&base.golden, base).filter(|other| is_selected(base, other)) {
+            return Err(DiscoveryError::Selection(format!(
+                "{} and {} differ only in their extension, so they would share the golden directory {}; rename \
+                 one of them",
+                other.script.display(),
+                base.script.display(),
+                base.golden.display()
+            )));
+        }
+    }
+    // A script `a.txt` for several protocols has the folder `a/raft`, and so has a script `a/raft.txt`.
+    let cases: Vec<_> = all.iter().flat_map(|script| script.cases(None)).collect();
+    let without_protocol = cases.iter().filter(|case| case.protocol.is_none());
+    let without_protocol: BTreeMap<&Path, &Case> = without_protocol.map(|case| (case.golden.as_path(), case)).collect();
+    for case in &cases {
+        let other = without_protocol.get(case.golden.as_path()).filter(|other| is_selected(case, other));
+        if let (Some(protocol), Some(other)) = (case.protocol, other) {
+            return Err(DiscoveryError::Selection(format!(
+                "{} lists several protocols, and its {} case would share the golden directory {} with {}; rename \
+                 one of them",
+                case.script.display(),
+                protocol.name,
+                case.golden.display(),
+                other.script.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns all scripts below a folder as relative paths in byte order. The folder of golden files is left out.
+fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, DiscoveryError> {
+    if !folder.exists() {
+        return Err(DiscoveryError::Selection(format!(
+            "{}: no such directory; set the scripts directory with --scripts",
+            folder.display()
+        )));
+    }
+    let mut scripts = Vec::new();
+    let mut excluded: Vec<_> = fs::canonicalize(snapshots).into_iter().collect();
+    collect_scripts(folder, Path::new(""), &mut excluded, &mut scripts)?;
+    scripts.sort_by(|left, right| left.as_os_str().as_bytes().cmp(right.as_os_str().as_bytes()));
+    Ok(scripts)
+}
+
+/// Adds the scripts below `root/folder` to `scripts`. Folders in `excluded` are not entered; each folder is added to
+/// them while it is read, because a link may lead back to it.
+fn collect_scripts(
+    root: &Path,
+    folder: &Path,
+    excluded: &mut Vec<PathBuf>,
+    scripts: &mut Vec<PathBuf>,
+) -> Result<(), DiscoveryError> {
+    let path = root.join(folder);
+    let read = |what: io::Result<PathBuf>| {
+        what.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
+    };
+    let real = read(fs::canonicalize(&path))?;
+    if excluded.contains(&real) {
+        return Ok(());
+    }
+    excluded.push(real);
+    for entry in entries(&path)? {
+        let name = entry.file_name().unwrap_or_default();
+        let relative = folder.join(name);
+        if name.as_bytes().starts_with(b".") {
+            continue;
+        }
+        if entry.is_dir() {
+            collect_scripts(root, &relative, excluded, scripts)?;
+        } else if is_script(&relative) || may_be_script(&relative) {
+            // Reports could not print a path that is not UTF-8. One with control characters could forge lines of a
+            // report, or control the terminal.
+            let flaw = match relative.to_str() {
+                None => "is not valid UTF-8",
+                Some(name) if name.contains(char::is_control) => "contains a control character",
+                Some(_) => {
+                    scripts.push(relative);
+                    continue;
+                }
+            };
+            let path = entry.display().to_string();
+            return Err(DiscoveryError::Selection(format!("{}: this path {flaw}; rename it", path.escape_debug())));
+        }
+    }
+    excluded.pop();
+    Ok(())
+}

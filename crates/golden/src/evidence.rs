@@ -1,0 +1,106 @@
+//! What explains a case that did not pass, beside its output: the record of the run, its page, and the end of the
+//! servers' logs.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::base::{ShellCommand, counted};
+use splitbrain_core::wording::log_in_words;
+use splitbrain_process::last_lines;
+use splitbrain_record::{KeptRecords, server_logs, show_command};
+
+use crate::divergence::Divergence;
+
+/// How much of the logs is shown: a report has many cases.
+const SERVERS_SHOWN: usize = 8;
+const LINES_SHOWN: usize = 10;
+/// How many runs get a page: the first ones in the order of the cases.
+pub(super) const MAX_PAGES: usize = 20;
+/// The size of all pages of runs together, in bytes.
+pub(super) const MAX_PAGE_BYTES: usize = 20_000_000;
+
+/// What explains a case that did not pass.
+#[derive(Clone, Debug, Default)]
+pub struct RunEvidence {
+    /// The command that shows the very run, if its record was kept.
+    pub show: Option<String>,
+    /// The last lines that servers wrote to their logs. Servers of splitbrain write none.
+    pub logs: String,
+    /// The page of the run, if a report needs one.
+    pub page: Option<RunPage>,
+    /// The virtual time in seconds at which the transcript first differs, if the run passed otherwise.
+    pub moment: Option<String>,
+    /// The types of messages that may be new, if the transcript differs only in that it counts more messages.
+    pub new_types: Option<BTreeSet<String>>,
+    /// Where a repeated run first differs from the first run. A case that passed may have this too.
+    pub(super) divergence: Option<Divergence>,
+    /// The records of these two runs, if they were kept.
+    pub(super) records: Option<[PathBuf; 2]>,
+}
+
+impl RunEvidence {
+    /// Reads the logs in the record of a run. `stderr` is what the run said itself.
+    pub(super) fn add_logs(&mut self, record: &Path, stderr: &str) {
+        self.logs = ends_of_logs(record, stderr);
+    }
+
+    /// Keeps the record of a run.
+    pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
+        match kept.make_room_for(record).and_then(|()| kept.take(record)) {
+            Ok(record) => self.show = Some(show_command(&record)),
+            Err(error) => self.logs.push_str(&format!("warning: {error}\n")),
+        }
+    }
+
+    /// Keeps the records of two runs that differ. `shown` is the one that the outcome is about.
+    pub(super) fn keep_both(&mut self, records: [&Path; 2], shown: &Path, kept: &KeptRecords) {
+        match kept.take_both(records) {
+            Ok(both) => {
+                self.show = Some(show_command(&both[usize::from(shown != records[0])]));
+                self.records = Some(both);
+            }
+            // There may still be room for one.
+            Err(_) => self.keep(shown, kept),
+        }
+    }
+
+    /// Returns the commands that show the kept records, each with its label.
+    pub(super) fn show_commands(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let both = |[one, other]: &[PathBuf; 2]| ShellCommand::new("master show").path(one).path(other).to_string();
+        let compare = self.records.as_ref().map(|records| ("compare", both(records)));
+        self.show.clone().map(|show| ("show", show)).into_iter().chain(compare)
+    }
+}
+
+/// The page of a run, or the reason why there is none.
+pub type RunPage = Result<String, MissingPage>;
+
+/// The reason why a run with a record has no page.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MissingPage {
+    /// Too many earlier cases did not pass.
+    #[error("only the first {MAX_PAGES} runs get an HTML report")]
+    TooMany,
+    /// The page does not fit beside those of earlier cases.
+    #[error("the HTML reports would exceed their total limit of {} MB", MAX_PAGE_BYTES / 1_000_000)]
+    TooLarge,
+    /// `master show` failed.
+    #[error("`master show` {0}")]
+    NotDrawn(String),
+}
+
+/// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.
+fn ends_of_logs(record: &Path, stderr: &str) -> String {
+    let logs = server_logs(record).into_iter().map(|(server, log)| {
+        let lines = last_lines(&log, 0);
+        (server, lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
+    });
+    let is_new = |lines: &[String]| !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
+    let logs: Vec<_> = logs.filter(|(_, lines)| is_new(lines)).collect();
+    let shown = logs.iter().take(SERVERS_SHOWN);
+    let mut text: String = shown.map(|(server, lines)| format!("{server}:{}\n", log_in_words(lines))).collect();
+    if let more @ 1.. = logs.len().saturating_sub(SERVERS_SHOWN) {
+        text.push_str(&format!("… and the logs of {}\n", counted(more as u64, "more server")));
+    }
+    text
+}

@@ -1,0 +1,78 @@
+//! Compares golden files with holes. Holes are for values that differ from run to run of a user's program.
+//!
+//! Only a golden file with `# with holes` among its first lines has holes. In such a file
+//!
+//! - a line that begins with `#` is a comment, or one of the two marks below;
+//! - a field (text between blanks) is a hole if it is `*` or `{name}`, or ends with one of these after its last `:` or
+//!   `=`: `id:*`, `leader={leader}`. `*` matches any text without a blank. `{name}` also matches any text where it
+//!   first occurs in the file, and later only the text that it matched there;
+//! - the lines between `# unordered` and `# end` match in any order;
+//! - `\*`, `\{name}` and, at the beginning of a line, `\#` are the texts `*`, `{name}` and `#`.
+//!
+//! Lines are compared without their line breaks. A name gets its value from the first line that contains it. In an
+//! unordered block, names get their values from the first order in which all lines match, and later lines do not change
+//! that. If an unordered block and a later line share a name, put a line with that name before the block.
+//!
+//! Deliberately missing: names that are shared by several files, holes within a word, and regular expressions. Fields
+//! are split in the same way in the golden and in the run, so that a reader sees where a hole ends.
+
+mod pattern;
+mod placement;
+mod template;
+mod unordered;
+
+pub use self::pattern::HoleFault;
+use self::pattern::escaped;
+use self::placement::{PlacedLine, place};
+use crate::difference::{DiffLine, DiffSide, TextDiff, push};
+use crate::header::Header;
+
+/// Compares a golden file with holes with the output of a run. Returns `None` if they match.
+///
+/// # Errors
+/// If the golden file is malformed.
+pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, HoleFault> {
+    let mut both = Vec::new();
+    for placed in place(golden, found)? {
+        match placed {
+            PlacedLine::Comment(raw) => push_line(&mut both, DiffSide::Comment, raw),
+            PlacedLine::Kept(raw) => push_line(&mut both, DiffSide::Both, raw),
+            PlacedLine::Extra(line) => push_line(&mut both, DiffSide::Found, line),
+            PlacedLine::Missing { raw, remark } => {
+                push_line(&mut both, DiffSide::Golden, raw);
+                both.extend(remark.map(|text| DiffLine { side: DiffSide::Remark, text: format!(" {text}") }));
+            }
+        }
+    }
+    Ok(TextDiff::of(&both))
+}
+
+/// Returns the golden file that matches this run: its old lines if they match, and the lines of the run elsewhere.
+///
+/// # Errors
+/// If the golden file is malformed, or no such file exists.
+pub(super) fn accepted(golden: &str, found: &str) -> Result<String, HoleFault> {
+    let mut text = String::new();
+    for placed in place(golden, found)? {
+        match placed {
+            PlacedLine::Comment(raw) | PlacedLine::Kept(raw) => text.push_str(raw),
+            PlacedLine::Extra(line) => text.push_str(&escaped(line)),
+            PlacedLine::Missing { .. } => continue,
+        }
+        text.push('\n');
+    }
+    // New lines may have changed what a name stands for, so the result is checked.
+    if Header::of(&text).has_holes && compare(&text, found) == Ok(None) {
+        return Ok(text);
+    }
+    let what =
+        "cannot accept this run without losing wildcards; edit the golden file manually, or remove it".to_owned();
+    Err(HoleFault { line: 1, what })
+}
+
+fn push_line(both: &mut Vec<DiffLine>, side: DiffSide, line: &str) {
+    push(both, side, &format!("{line}\n"));
+}
+
+#[cfg(test)]
+mod tests;

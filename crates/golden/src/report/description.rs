@@ -1,0 +1,157 @@
+//! Describes a failure and the totals of a suite in words, for all reports that people read.
+//!
+//! Nothing here contains a wall time or the path of a record, so that equal suites have equal descriptions. Each report
+//! escapes the texts for its own format.
+
+use std::path::PathBuf;
+
+use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
+use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
+
+use crate::difference::{DiffSide, visible_text};
+use crate::divergence::Section;
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::suite::{SuiteEnd, Summary};
+
+/// How many lines of standard error are shown, from its beginning and from its end.
+const STDERR_LINES_SHOWN: usize = 20;
+
+/// The heading of [`unreferenced_goldens`].
+pub(super) const UNREFERENCED: &str = "golden files that no script produces";
+/// The heading of [`left_out_scripts`].
+pub(super) const LEFT_OUT: &str = "not run";
+
+/// A part of the description of a failure.
+pub(super) enum Detail {
+    /// The lines of the run's standard error, and the last lines of its servers' logs.
+    Output(Vec<String>),
+    /// A finding of the runner.
+    Sentence(String),
+    /// The rows of the diff that the sentence before announces, each with its mark.
+    Difference(Vec<(DiffSide, String)>),
+}
+
+/// Returns the details of a failure, in reading order.
+pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
+    let CaseOutcome { findings, stderr, evidence, .. } = outcome;
+    // The ends of the logs say less than their lines at the first difference.
+    let is_located = outcome.status == CaseStatus::NotDeterministic
+        && evidence.records.is_some()
+        && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
+    let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
+    let output = [without_middle(visible_text(stderr)), logs].concat();
+    let mut details = Vec::from_iter((!output.is_empty()).then_some(Detail::Output(output)));
+    for Finding { path, what } in findings.iter().filter(|finding| !finding.what.is_change()) {
+        details.push(Detail::Sentence(format!("{}: {}", path.display(), what.sentence())));
+        details.extend(what.difference().map(|difference| Detail::Difference(difference.rows())));
+    }
+    // The standard error of a run that did not pass mentions unanswered operations itself.
+    let unanswered = outcome.unanswered().filter(|_| stderr.is_empty());
+    details.extend(unanswered.map(|unanswered| Detail::Sentence(format!("{UNANSWERED}{unanswered}"))));
+    for Section { sentence, rows } in evidence.divergence.iter().flat_map(|divergence| &divergence.sections) {
+        details.push(Detail::Sentence(sentence.clone()));
+        details.extend((!rows.is_empty()).then(|| Detail::Difference(rows.clone())));
+    }
+    details
+}
+
+/// Returns the command that prints the causes of differing runs, with its label, if runs differ.
+pub(super) fn help_command(outcome: &CaseOutcome) -> Option<(&'static str, &'static str)> {
+    const HELP: &str = "master help manual virtual-time # see \"What is not deterministic\"";
+    outcome.evidence.divergence.as_ref().map(|_| ("help", HELP))
+}
+
+/// Replaces the lines in the middle of a long text by their number.
+fn without_middle(mut lines: Vec<String>) -> Vec<String> {
+    let more = lines.len().saturating_sub(2 * STDERR_LINES_SHOWN);
+    // Replacing a single line would save nothing.
+    if more > 1 {
+        lines.splice(STDERR_LINES_SHOWN..STDERR_LINES_SHOWN + more, [format!("… {more} more lines")]);
+    }
+    lines
+}
+
+/// Returns the commands that accept and repeat a case, each with its label.
+pub(super) fn commands(outcome: &CaseOutcome) -> impl Iterator<Item = (&'static str, &str)> {
+    let accept = outcome.accept.as_deref().map(|accept| ("accept", accept));
+    accept.into_iter().chain([("repeat", outcome.repeat.as_str())])
+}
+
+/// Returns the verdict of a suite with its mark: `✗ 2 of 37 cases did not pass (shard 1/4)`.
+pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
+    let cases = counted(summary.cases as u64, "case");
+    let finished: usize = summary.counts.values().sum();
+    let failed: usize = summary.counts.iter().filter(|(status, _)| !status.is_passed()).map(|(_, count)| count).sum();
+    let verdict = match (summary.verdict(), failed) {
+        (Verdict::Interrupted, _) => format!("✗ Interrupted after {finished} of {cases}"),
+        (Verdict::Passed, _) if finished == 0 => "✓ No cases to run".to_owned(),
+        (Verdict::Passed, _) => format!("✓ {cases} passed"),
+        (_, 0) => format!("✗ {}", unreferenced_count(summary)),
+        (_, _) => format!("✗ {failed} of {cases} did not pass"),
+    };
+    verdict + &shard.map(|shard| format!(" (shard {shard})")).unwrap_or_default()
+}
+
+/// Returns the totals: `37 scripts: 35 passed, 1 differs, 1 new`, or `37 scripts, 40 cases: …` if scripts are for
+/// several protocols.
+pub(super) fn totals(summary: &Summary) -> String {
+    let Summary { scripts, cases, counts, unreferenced, end, .. } = summary;
+    let mut parts: Vec<_> = counts.iter().map(|(status, count)| format!("{count} {}", status.words())).collect();
+    let finished: usize = counts.values().sum();
+    match end {
+        SuiteEnd::Interrupted => parts.push(format!("interrupted, {} without a result", cases - finished)),
+        SuiteEnd::Complete if parts.is_empty() => parts.push("nothing to do".to_owned()),
+        SuiteEnd::Complete => {}
+    }
+    if !unreferenced.is_empty() {
+        parts.push(unreferenced_count(summary));
+    }
+    let cases = if cases == scripts { String::new() } else { format!(", {cases} cases") };
+    format!("{}{cases}: {}", counted(*scripts as u64, "script"), parts.join(", "))
+}
+
+fn unreferenced_count(summary: &Summary) -> String {
+    format!("{} that no script produces", counted(summary.unreferenced.len() as u64, "golden file"))
+}
+
+/// Returns the first warnings of a suite with their heading, or `None` if there are none.
+pub(super) fn warning_list(warnings: &[String]) -> Option<(&'static str, Vec<String>)> {
+    const MAX_LINES: usize = 200;
+    let mut lines = warnings[..warnings.len().min(MAX_LINES)].to_vec();
+    if warnings.len() > MAX_LINES {
+        lines.push("… see the output of `master test` for the rest".to_owned());
+    }
+    (!lines.is_empty()).then_some(("warnings", lines))
+}
+
+/// Returns the lists of files that belong to no case, each with its heading.
+pub(super) fn stray_files(summary: &Summary) -> impl Iterator<Item = (&'static str, Vec<String>)> {
+    let unreferenced = unreferenced_goldens(&summary.unreferenced).map(|lines| (UNREFERENCED, lines));
+    unreferenced.into_iter().chain(left_out_scripts(&summary.left_out).map(|line| (LEFT_OUT, vec![line])))
+}
+
+/// Lists the golden files that no script makes, with the command that removes them. `None` if there are none.
+pub(super) fn unreferenced_goldens(unreferenced: &[PathBuf]) -> Option<Vec<String>> {
+    let (_, more) = first_paths(unreferenced)?;
+    let remove = unreferenced.iter().take(UNREFERENCED_SHOWN).fold(ShellCommand::new("rm"), ShellCommand::path);
+    let mut lines: Vec<_> =
+        unreferenced.iter().take(UNREFERENCED_SHOWN).map(|path| path.display().to_string()).collect();
+    lines.extend(more.iter().map(|more| format!("…{more}")));
+    // The rest is a shell comment, so that the whole line can be copied as a command.
+    lines.push(format!("remove: {remove}{}", more.map(|more| format!(" #{more}")).unwrap_or_default()));
+    Some(lines)
+}
+
+/// Lists the scripts that were not run because of their extensions. `None` if there are none.
+pub(super) fn left_out_scripts(left_out: &[PathBuf]) -> Option<String> {
+    const RULE: &str = "a file that does not end in .txt, .yaml or .yml runs only if it is named on the command line \
+        or has a golden file";
+    first_paths(left_out).map(|(words, more)| format!("{words}{}; {RULE}", more.unwrap_or_default()))
+}
+
+/// Returns the first paths as words of a shell, and ` and 5 more` if there are more. `None` if there is no path.
+fn first_paths(paths: &[PathBuf]) -> Option<(String, Option<String>)> {
+    let shown: Vec<_> = paths.iter().take(UNREFERENCED_SHOWN).map(shell_word).collect();
+    let more = paths.len() - shown.len();
+    (!shown.is_empty()).then(|| (shown.join(" "), (more > 0).then(|| format!(" and {more} more"))))
+}

@@ -1,0 +1,210 @@
+//! Writes the report for people: a line for each case, then details of every failure, then totals.
+
+use std::collections::BTreeSet;
+
+use anstyle::{AnsiColor, Style};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::Sink;
+use textwrap::core::display_width;
+use textwrap::{Options, WordSplitter};
+
+use crate::case::Case;
+use crate::difference::DiffSide;
+use crate::header::GoldenKind;
+use crate::message_count::in_words;
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::report::Reporter;
+use crate::report::description::{
+    Detail, LEFT_OUT, UNREFERENCED, commands, details, help_command, left_out_scripts, totals, unreferenced_goldens,
+};
+use crate::suite::Summary;
+use crate::wall_time::in_seconds;
+
+/// The width of the status column.
+const STATUS_WIDTH: usize = 9;
+/// The greatest width of the name column, with which status and time fit into 80 columns. A longer name makes only its
+/// own line longer.
+const NAME_WIDTH: usize = 60;
+
+const BOLD: Style = Style::new().bold();
+const GOOD: Style = AnsiColor::Green.on_default();
+const BAD: Style = AnsiColor::Red.on_default();
+const NEW: Style = AnsiColor::Cyan.on_default();
+const FAINT: Style = Style::new().dimmed();
+
+/// The report for people.
+pub struct HumanReporter {
+    out: Sink,
+    /// The width at which sentences are wrapped, in columns.
+    width: usize,
+    name_width: usize,
+    /// Details of the failures, printed at the end.
+    problems: Vec<String>,
+    /// The types of messages that may be new, for each transcript that differs only by more messages.
+    new_types: Vec<BTreeSet<String>>,
+}
+
+impl HumanReporter {
+    /// Creates a report that is written to `out`, with escape codes for colours. The stream removes them if they are
+    /// not wanted.
+    #[must_use]
+    pub fn new(out: Sink) -> Self {
+        Self { out, width: usize::MAX, name_width: 0, problems: Vec::new(), new_types: Vec::new() }
+    }
+
+    /// Wraps sentences between words for a terminal of this width. Commands and differences stay whole, so that they
+    /// can be copied and compared.
+    #[must_use]
+    pub fn with_width(self, width: usize) -> Self {
+        Self { width, ..self }
+    }
+
+    /// Returns the details of a failure, or of repeated runs that passed and still differ.
+    fn problem(&self, outcome: &CaseOutcome) -> String {
+        let heading = if outcome.status.is_passed() { "notice".to_owned() } else { outcome.status.words() };
+        let mut lines = vec![format!("{BOLD}{heading}: {}{BOLD:#}", outcome.case.shown())];
+        let margin = format!("  {FAINT}|{FAINT:#} ");
+        for detail in details(outcome) {
+            match detail {
+                Detail::Output(output) => lines.extend(output.iter().map(|line| self.wrapped(&margin, line))),
+                Detail::Sentence(sentence) => lines.push(self.wrapped("  ", &sentence)),
+                Detail::Difference(rows) => lines.extend(rows.iter().map(|(side, row)| coloured(*side, row))),
+            }
+        }
+        let row = |(label, command): (&str, &str)| format!("  {label}: {command}");
+        lines.extend(commands(outcome).map(row));
+        lines.extend(outcome.evidence.show_commands().map(|(label, command)| row((label, &command))));
+        lines.extend(help_command(outcome).map(row));
+        lines.join("\n")
+    }
+
+    /// Names the type of message that explains all transcripts with more messages, if there are several.
+    fn common_new_type(&self) -> Option<String> {
+        let count = self.new_types.len();
+        let common = self.new_types.iter().cloned().reduce(|common, next| &common & &next)?;
+        let types = (count > 1 && !common.is_empty()).then(|| in_words(&common))?;
+        Some(format!(
+            "{count} transcripts differ only in a higher message count; in each, the increase equals the \
+            number of {types} messages"
+        ))
+    }
+
+    /// Returns a text with `margin` before each of its lines. Paths are not divided.
+    fn wrapped(&self, margin: &str, text: &str) -> String {
+        let line = format!("{margin}{text}");
+        if display_width(&line) <= self.width {
+            return line;
+        }
+        let options = Options::new(self.width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+        textwrap::fill(text, options.initial_indent(margin).subsequent_indent(&format!("{margin}  ")))
+    }
+}
+
+impl Reporter for HumanReporter {
+    fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
+        let widths = cases.iter().map(|case| case.name.chars().count());
+        self.name_width = widths.max().unwrap_or(0).min(NAME_WIDTH);
+        Ok(())
+    }
+
+    fn accepts(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let CaseOutcome { case, .. } = outcome;
+        if let Some(unanswered) = outcome.unanswered() {
+            let name_width = self.name_width;
+            let word = "accepting";
+            self.out.line(format_args!(
+                "{NEW}{word:STATUS_WIDTH$}{NEW:#} {:name_width$}  {UNANSWERED}{unanswered}",
+                case.name
+            ))?;
+        }
+        self.out.flush()
+    }
+
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
+        let style = style_of(*status);
+        let word = if *status == CaseStatus::Passed { "ok".to_owned() } else { status.words() };
+        let name_width = self.name_width;
+        self.out.line(format_args!(
+            "{style}{word:STATUS_WIDTH$}{style:#} {:name_width$}  {}",
+            case.name,
+            in_seconds(*wall)
+        ))?;
+        // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
+        let is_hidden = *status == CaseStatus::Passed && *golden != GoldenKind::Transcript;
+        if let Some(unanswered) = outcome.unanswered().filter(|_| is_hidden) {
+            self.out.line(format_args!("{:STATUS_WIDTH$} {UNANSWERED}{unanswered}", ""))?;
+        }
+        if let Some(notice) = &outcome.notice {
+            self.out.line(format_args!("{:STATUS_WIDTH$} notice: {notice}", ""))?;
+        }
+        for warning in outcome.warnings() {
+            self.out.line(self.wrapped(&" ".repeat(STATUS_WIDTH + 1), &warning))?;
+        }
+        for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
+            self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
+        }
+        if !status.is_passed() || outcome.evidence.divergence.is_some() {
+            self.problems.push(self.problem(outcome));
+            self.new_types.extend(outcome.evidence.new_types.clone());
+        }
+        self.out.flush()
+    }
+
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        for problem in &self.problems {
+            self.out.line(format_args!("\n{problem}"))?;
+        }
+        if let Some(sentence) = self.common_new_type() {
+            self.out.line(format_args!("\n{}", self.wrapped("", &sentence)))?;
+        }
+        if let Some(lines) = unreferenced_goldens(&summary.unreferenced) {
+            self.out.line(format_args!("\n{BOLD}{UNREFERENCED}:{BOLD:#}\n  {}", lines.join("\n  ")))?;
+        }
+        if let Some(scripts) = left_out_scripts(&summary.left_out) {
+            self.out.line(format_args!("\n{}", self.wrapped("", &format!("{BOLD}{LEFT_OUT}:{BOLD:#} {scripts}"))))?;
+        }
+        let totals = format!("{} ({})", totals(summary), in_seconds(summary.wall));
+        self.out.line(format_args!("\n{}", self.wrapped("", &totals)))?;
+        self.out.flush()
+    }
+}
+
+fn style_of(status: CaseStatus) -> Style {
+    match status {
+        CaseStatus::Passed => GOOD,
+        CaseStatus::New | CaseStatus::Accepted => NEW,
+        CaseStatus::Differs
+        | CaseStatus::NotDeterministic
+        | CaseStatus::Failed
+        | CaseStatus::NodeFault
+        | CaseStatus::Undecided
+        | CaseStatus::Mistake
+        | CaseStatus::Environment => BAD,
+    }
+}
+
+fn coloured(side: DiffSide, row: &str) -> String {
+    let style = match side {
+        DiffSide::Both => Style::new(),
+        DiffSide::Golden => BAD,
+        DiffSide::Found => GOOD,
+        DiffSide::Comment | DiffSide::Remark => FAINT,
+    };
+    format!("  {style}{row}{style:#}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sentence_is_wrapped_between_words_and_a_path_stays_whole() {
+        let report = HumanReporter::new(Sink::new("nowhere", std::io::sink())).with_width(16);
+        assert_eq!(
+            report.wrapped("| ", "a/very-long-path.txt: golden and run differ"),
+            "| a/very-long-path.txt:\n|   golden and\n|   run differ"
+        );
+        assert_eq!(report.wrapped("| ", ""), "| ");
+    }
+}

@@ -1,0 +1,161 @@
+//! Writes the report for programs: one JSON object on a line for each case, and one for the suite.
+//! `docs/golden-tests.md` describes the fields.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::Serialize;
+use splitbrain_core::base::SystemError;
+use splitbrain_core::gap::Gap;
+use splitbrain_core::trace::Sink;
+
+use crate::divergence::Origin;
+use crate::evidence::RunEvidence;
+use crate::outcome::{CaseOutcome, Finding, FindingKind};
+use crate::report::Reporter;
+use crate::suite::{SuiteEnd, Summary};
+
+/// The report for programs.
+pub struct JsonReporter {
+    out: Sink,
+}
+
+impl JsonReporter {
+    /// Creates a report that is written to `out`.
+    #[must_use]
+    pub fn new(out: Sink) -> Self {
+        Self { out }
+    }
+
+    fn object(&self, object: &impl Serialize) -> Result<(), SystemError> {
+        self.out.line(serde_json::to_string(object).expect("texts and numbers become JSON"))?;
+        // A reader of the stream gets each object as soon as its case has finished.
+        self.out.flush()
+    }
+}
+
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Object<'a> {
+    Script {
+        script: String,
+        name: &'a str,
+        protocol: Option<&'static str>,
+        status: &'static str,
+        exit_code: Option<i32>,
+        wall_us: u128,
+        golden: &'static str,
+        files: Vec<FileObject>,
+        stderr: &'a str,
+        logs: &'a str,
+        unanswered: u64,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        gaps: &'a [Gap],
+        #[serde(skip_serializing_if = "Option::is_none")]
+        notice: Option<&'a str>,
+        accept: Option<&'a str>,
+        repeat: &'a str,
+        show: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        divergence: Option<Box<DivergenceObject>>,
+    },
+    Summary {
+        scripts: usize,
+        cases: usize,
+        statuses: BTreeMap<&'static str, usize>,
+        unreferenced: Vec<String>,
+        left_out: Vec<String>,
+        interrupted: bool,
+        wall_us: u128,
+        exit_code: u8,
+    },
+}
+
+#[derive(Serialize)]
+struct DivergenceObject {
+    run: u32,
+    #[serde(flatten)]
+    origin: Option<Origin>,
+    text: String,
+    records: Vec<String>,
+}
+
+impl DivergenceObject {
+    fn of(evidence: &RunEvidence) -> Option<Self> {
+        let divergence = evidence.divergence.as_ref()?;
+        let records = evidence.records.iter().flatten().map(|record| record.display().to_string()).collect();
+        Some(Self { run: divergence.run, origin: divergence.origin, text: divergence.to_string(), records })
+    }
+}
+
+#[derive(Serialize)]
+struct FileObject {
+    path: String,
+    finding: &'static str,
+    text: String,
+    line: Option<usize>,
+    difference: Option<String>,
+}
+
+impl FileObject {
+    fn of(Finding { path, what }: &Finding) -> Self {
+        let finding = match what {
+            FindingKind::Missing { .. } => "missing",
+            FindingKind::Differs(_) => "differs",
+            FindingKind::NotMade => "not-made",
+            FindingKind::Fault(_) => "fault",
+            FindingKind::Written => "written",
+            FindingKind::Removed => "removed",
+            FindingKind::Varies { .. } => "varies",
+            FindingKind::Problem(_) => "trouble",
+        };
+        Self {
+            path: path.display().to_string(),
+            finding,
+            text: what.sentence(),
+            line: what.line(),
+            difference: what.difference().map(ToString::to_string),
+        }
+    }
+}
+
+impl Reporter for JsonReporter {
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, run: _, notice, accept, repeat } =
+            outcome;
+        self.object(&Object::Script {
+            script: case.script.display().to_string(),
+            name: &case.name,
+            protocol: case.protocol.map(|protocol| protocol.name),
+            status: status.name(),
+            exit_code: end.and_then(|end| end.code()),
+            wall_us: wall.as_micros(),
+            golden: golden.name(),
+            files: findings.iter().map(FileObject::of).collect(),
+            stderr,
+            logs: &evidence.logs,
+            unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
+            gaps: outcome.gaps(),
+            notice: notice.as_deref(),
+            accept: accept.as_deref(),
+            repeat,
+            show: evidence.show.as_deref(),
+            divergence: DivergenceObject::of(evidence).map(Box::new),
+        })
+    }
+
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        let Summary { scripts, cases, counts, unreferenced, left_out, wall, end } = summary;
+        let paths = |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect();
+        self.object(&Object::Summary {
+            scripts: *scripts,
+            cases: *cases,
+            statuses: counts.iter().map(|(status, count)| (status.name(), *count)).collect(),
+            unreferenced: paths(unreferenced),
+            left_out: paths(left_out),
+            interrupted: *end == SuiteEnd::Interrupted,
+            wall_us: wall.as_micros(),
+            exit_code: summary.verdict().exit_code(),
+        })
+    }
+}

@@ -1,0 +1,154 @@
+//! Writes the report for CI systems: JUnit XML with one test for each case.
+
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
+
+use crate::case::Case;
+use crate::cause::cause;
+use crate::outcome::{CaseOutcome, Finding};
+use crate::report::description::{commands, help_command};
+use crate::report::xml::Element;
+use crate::report::{ReportError, Reporter};
+use crate::suite::Summary;
+
+/// The name of the report, and of its suite if the user names none.
+const NAME: &str = "splitbrain";
+
+/// The JUnit report.
+pub struct JunitReporter {
+    path: PathBuf,
+    suite: String,
+    tests: Vec<Element>,
+    failures: usize,
+    errors: usize,
+}
+
+impl JunitReporter {
+    /// Creates a report that is written to `path` at the end of the suite. An absent folder is made, and an earlier
+    /// report is replaced. `name` is the name of the suite.
+    ///
+    /// # Errors
+    /// If the file exists, and is no report.
+    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ReportError> {
+        if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
+            return Err(ReportError::ForeignFile { option: "--junit", path });
+        }
+        Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
+    }
+
+    /// Counts a test that did not pass, and returns the name of the element that says why. A finding about the script
+    /// is a failure, and anything else is an error.
+    fn count(&mut self, verdict: Verdict) -> Option<&'static str> {
+        let (count, element) = match verdict {
+            Verdict::Passed => return None,
+            Verdict::Failed | Verdict::NodeFault => (&mut self.failures, "failure"),
+            Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
+                (&mut self.errors, "error")
+            }
+        };
+        *count += 1;
+        Some(element)
+    }
+}
+
+impl Reporter for JunitReporter {
+    /// Checks that the report can be written before any script is run for it.
+    fn begin(&mut self, _cases: &[Case]) -> Result<(), SystemError> {
+        make_folder_of(&self.path)?;
+        expect_writable(&self.path)
+    }
+
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
+        let (folder, name) = case.name.rsplit_once('/').unwrap_or(("", &case.name));
+        let mut children = vec![properties(outcome)];
+        children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
+        if status.is_passed() && evidence.divergence.is_some() {
+            children.push(Element::text("system-out", &divergence_and_commands(outcome)));
+        }
+        let mut said: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
+        if !status.is_passed() {
+            said.extend([stderr.as_str(), &evidence.logs]);
+        }
+        if !said.is_empty() {
+            children.push(Element::text("system-err", &said));
+        }
+        // Some readers skip cases with an empty class name.
+        let class = if folder.is_empty() { &self.suite } else { folder };
+        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
+        self.tests.push(test.attribute("time", seconds(wall.as_secs_f64())));
+        Ok(())
+    }
+
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        self.failures += summary.unreferenced.len();
+        self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
+        let (tests, time) = (self.tests.len(), seconds(summary.wall.as_secs_f64()));
+        let suite = Element::new("testsuite", self.tests.drain(..))
+            .attribute("name", &self.suite)
+            .attribute("tests", tests)
+            .attribute("skipped", 0)
+            .attribute("errors", self.errors)
+            .attribute("failures", self.failures)
+            .attribute("time", &time);
+        let report = Element::new("testsuites", [suite])
+            .attribute("name", NAME)
+            .attribute("tests", tests)
+            .attribute("skipped", 0)
+            .attribute("failures", self.failures)
+            .attribute("errors", self.errors)
+            .attribute("time", &time);
+        write_whole(&self.path, &report.to_string())
+    }
+}
+
+fn seconds(seconds: f64) -> String {
+    format!("{seconds:.3}")
+}
+
+fn properties(outcome: &CaseOutcome) -> Element {
+    let properties = [
+        ("script", Some(outcome.case.script.display().to_string())),
+        ("protocol", outcome.case.protocol.map(|protocol| protocol.name.to_owned())),
+        ("unanswered", outcome.unanswered().map(|unanswered| unanswered.count.to_string())),
+        ("gaps", (!outcome.gaps().is_empty()).then(|| outcome.gaps().len().to_string())),
+        ("notice", outcome.notice.clone()),
+    ];
+    let property = |(name, value): (&str, Option<String>)| {
+        Some(Element::new("property", []).attribute("name", name).attribute("value", value?))
+    };
+    Element::new("properties", properties.into_iter().filter_map(property))
+}
+
+/// Returns the failed test that stands for a golden file without a script.
+fn unreferenced(path: &Path) -> Element {
+    let failure = Element::new("failure", []).attribute("message", "no script produces this golden file");
+    Element::new("testcase", [failure.attribute("type", "unreferenced")])
+        .attribute("name", path.display())
+        .attribute("classname", "unreferenced")
+}
+
+/// Returns the element that says why a test did not pass.
+fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
+    let mut text = String::new();
+    for Finding { path, what } in &outcome.findings {
+        text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
+        text.push_str(&what.difference().map(ToString::to_string).unwrap_or_default());
+    }
+    // Many readers of reports show only the message, so it contains the cause.
+    let words = outcome.status.words();
+    let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
+    text.push_str(&divergence_and_commands(outcome));
+    Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
+}
+
+/// Returns where repeated runs first differ, if they do, and the commands that help with the case.
+fn divergence_and_commands(outcome: &CaseOutcome) -> String {
+    let mut text = outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
+    text.extend(outcome.evidence.show_commands().map(|(label, command)| format!("{label}: {command}\n")));
+    let commands = commands(outcome).chain(help_command(outcome));
+    text.extend(commands.map(|(label, command)| format!("{label}: {command}\n")));
+    text
+}

@@ -1,0 +1,147 @@
+//! Writes reports of outcomes, for people, programs and CI systems.
+
+use std::path::PathBuf;
+
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use splitbrain_core::base::SystemError;
+
+use crate::case::Case;
+use crate::outcome::CaseOutcome;
+use crate::suite::Summary;
+
+mod description;
+mod html;
+mod human;
+mod json;
+mod junit;
+mod markdown;
+mod workflow;
+mod xml;
+
+pub use html::HtmlReporter;
+pub use human::HumanReporter;
+pub use json::JsonReporter;
+pub use junit::JunitReporter;
+pub use markdown::MarkdownReporter;
+pub use workflow::WorkflowReporter;
+
+/// A report on the cases of a suite.
+pub trait Reporter {
+    /// Returns whether the outcomes of runs that did not pass must have their pages, which take time to draw.
+    fn needs_pages(&self) -> bool {
+        false
+    }
+
+    /// Begins the report. Called once, before the first case.
+    ///
+    /// # Errors
+    /// The report cannot be written.
+    fn begin(&mut self, _cases: &[Case]) -> Result<(), SystemError> {
+        Ok(())
+    }
+
+    /// Reports that golden files are about to be written from a run with unanswered operations. Called in any order of
+    /// cases.
+    ///
+    /// # Errors
+    /// The report cannot be written.
+    fn accepts(&mut self, _outcome: &CaseOutcome) -> Result<(), SystemError> {
+        Ok(())
+    }
+
+    /// Reports the outcome of a case. Called in the order of the cases.
+    ///
+    /// # Errors
+    /// The report cannot be written.
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError>;
+
+    /// Ends the report. Called once, after the last case.
+    ///
+    /// # Errors
+    /// The report cannot be written.
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError>;
+}
+
+/// The reason why a report cannot be begun.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    /// The report would replace a file that is no report.
+    #[error(
+        "{option} {}: the file exists and is not a `master test` report; choose another path, or remove the file",
+        path.display()
+    )]
+    ForeignFile {
+        /// The option that asks for the report.
+        option: &'static str,
+        /// The path of that file.
+        path: PathBuf,
+    },
+    /// A system call failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+/// The template of the progress bar.
+const BAR: &str = "{bar:30} {pos}/{len} cases{msg}";
+
+/// Several reports, and a progress bar on standard error if that is a terminal.
+pub struct Reporters {
+    reports: Vec<Box<dyn Reporter>>,
+    bar: ProgressBar,
+    /// How many cases did not pass.
+    failed: usize,
+}
+
+impl Reporters {
+    /// Creates a group of reports, which are written in this order.
+    #[must_use]
+    pub fn new(reports: Vec<Box<dyn Reporter>>) -> Self {
+        Self { reports, bar: ProgressBar::hidden(), failed: 0 }
+    }
+
+    pub(super) fn need_pages(&self) -> bool {
+        self.reports.iter().any(|report| report.needs_pages())
+    }
+
+    pub(super) fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
+        self.each(|report| report.begin(cases))?;
+        // The bar hides itself if standard error is not a terminal.
+        self.bar = ProgressBar::with_draw_target(Some(cases.len() as u64), ProgressDrawTarget::stderr());
+        self.bar.set_style(ProgressStyle::with_template(BAR).expect("the template is right"));
+        Ok(())
+    }
+
+    pub(super) fn accepts(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        self.each(|report| report.accepts(outcome))
+    }
+
+    /// Advances the progress bar when a case has finished. Called in any order of cases.
+    pub(super) fn finished(&mut self, outcome: &CaseOutcome) {
+        if !outcome.status.is_passed() {
+            self.failed += 1;
+            self.bar.set_message(format!(", {} not passed", self.failed));
+        }
+        self.bar.inc(1);
+    }
+
+    pub(super) fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        self.each(|report| report.outcome(outcome))
+    }
+
+    pub(super) fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        self.bar.finish_and_clear();
+        // A closed standard output, as after `| head`, must not cost the reports in files.
+        let ends: Vec<_> = self.reports.iter_mut().map(|report| report.end(summary)).collect();
+        ends.into_iter().collect()
+    }
+
+    /// Calls `report` for each report. The progress bar is hidden meanwhile, because reports may go to the same
+    /// terminal.
+    fn each(
+        &mut self,
+        report: impl FnMut(&mut Box<dyn Reporter>) -> Result<(), SystemError>,
+    ) -> Result<(), SystemError> {
+        let Self { reports, bar, .. } = self;
+        bar.suspend(|| reports.iter_mut().try_for_each(report))
+    }
+}

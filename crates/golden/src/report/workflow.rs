@@ -1,0 +1,204 @@
+//! Writes the report for GitHub Actions: a workflow command for each failure, shown as an annotation at the script.
+//!
+//! It complements the report for people. A message begins with the cause and ends with the commands that show, accept
+//! and repeat. As much of the explanation as fits is between them. The annotated line is the line of the script that the
+//! run named on standard error, if it named one. A line of the golden file would be no place in the script.
+
+use std::path::{Component, Path, PathBuf};
+
+use splitbrain_core::base::{SystemError, counted};
+use splitbrain_core::trace::Sink;
+
+use crate::case::Case;
+use crate::cause::explanation;
+use crate::outcome::{CaseOutcome, WARNINGS_SHOWN};
+use crate::report::Reporter;
+use crate::report::description::{commands, help_command};
+use crate::suite::Summary;
+
+/// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
+const MESSAGE_LENGTH: usize = 4096;
+/// How many errors of a step GitHub shows as annotations. Later ones are only in its log.
+const ANNOTATIONS_SHOWN: usize = 10;
+
+/// The report for GitHub Actions.
+pub struct WorkflowReporter {
+    out: Sink,
+    checkout: Checkout,
+    /// How many annotations were written.
+    written: usize,
+    /// The last annotation that GitHub shows, and all later ones. They wait until their number is known.
+    waiting: Vec<Annotation>,
+}
+
+/// An error at a file.
+struct Annotation {
+    path: PathBuf,
+    /// The properties after the file, each with a comma before it.
+    properties: String,
+    /// The beginning of the message, which is shortened if there is no room.
+    explanation: String,
+    /// The end of the message, which stays whole.
+    end: String,
+}
+
+impl WorkflowReporter {
+    /// Creates a report that is written to `out`.
+    #[must_use]
+    pub fn new(out: Sink) -> Self {
+        Self { out, checkout: Checkout::find(), written: 0, waiting: Vec::new() }
+    }
+
+    fn annotate(&mut self, annotation: Annotation) -> Result<(), SystemError> {
+        if self.written + 1 < ANNOTATIONS_SHOWN {
+            return self.write(annotation);
+        }
+        self.waiting.push(annotation);
+        Ok(())
+    }
+
+    fn write(&mut self, Annotation { path, properties, explanation, end }: Annotation) -> Result<(), SystemError> {
+        self.written += 1;
+        let file = property(&self.checkout.path_within(&path).display().to_string());
+        let message = shortened(explanation, MESSAGE_LENGTH.saturating_sub(end.encode_utf16().count())) + &end;
+        self.out.line(format_args!("::error file={file}{properties}::{}", data(&message)))
+    }
+}
+
+impl Reporter for WorkflowReporter {
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
+        for gap in outcome.gaps().iter().filter(|gap| !gap.is_undecided()).take(WARNINGS_SHOWN) {
+            let line = gap.line.map(|line| format!(",line={line}")).unwrap_or_default();
+            self.out.line(format_args!("::warning file={file}{line}::{}", data(&gap.message)))?;
+        }
+        if let Some(notice) = &outcome.notice {
+            self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
+        }
+        if outcome.status.is_passed() {
+            return Ok(());
+        }
+        let CaseOutcome { case, status, stderr, evidence, .. } = outcome;
+        let line = line_named(case, stderr).map(|line| format!(",line={line}")).unwrap_or_default();
+        let protocol = case.protocol.map(|protocol| format!(" under {}", protocol.name)).unwrap_or_default();
+        let title = property(&format!("{}{protocol}", status.words()));
+        let shows: Vec<_> = evidence.show_commands().collect();
+        let shows = shows.iter().map(|(label, command)| (*label, command.as_str()));
+        let commands = shows.chain(commands(outcome)).chain(help_command(outcome));
+        self.annotate(Annotation {
+            path: case.script.clone(),
+            properties: format!("{line},title={title}"),
+            explanation: shortened(explanation(outcome) + &evidence.logs, MESSAGE_LENGTH),
+            end: commands.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n"),
+        })
+    }
+
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        for path in &summary.unreferenced {
+            let (properties, end) =
+                (",title=unreferenced".to_owned(), "no script produces this golden file".to_owned());
+            self.annotate(Annotation { path: path.clone(), properties, explanation: String::new(), end })?;
+        }
+        let mut waiting = std::mem::take(&mut self.waiting);
+        if let [last, hidden @ ..] = &mut waiting[..]
+            && !hidden.is_empty()
+        {
+            let more = counted(hidden.len() as u64, "more failure");
+            last.end.push_str(&format!(
+                "\n… and {more}; see the log of this step (GitHub shows only {ANNOTATIONS_SHOWN} annotations)"
+            ));
+        }
+        waiting.into_iter().try_for_each(|annotation| self.write(annotation))?;
+        self.out.flush()
+    }
+}
+
+/// The folder that was checked out. Paths in annotations are relative to it.
+#[derive(Clone, Debug, Default)]
+struct Checkout(Option<PathBuf>);
+
+impl Checkout {
+    /// Finds the nearest folder above the current one that contains `.git`, or else takes the workspace that GitHub
+    /// names.
+    fn find() -> Self {
+        let here = std::env::current_dir().unwrap_or_default();
+        let of_git = here.ancestors().find(|folder| folder.join(".git").exists()).map(Path::to_owned);
+        Self(of_git.or_else(|| std::env::var_os("GITHUB_WORKSPACE").map(PathBuf::from)))
+    }
+
+    /// Returns the path relative to the checkout if it is below, and otherwise the path as it is.
+    fn path_within(&self, path: &Path) -> PathBuf {
+        let mut whole = PathBuf::new();
+        // Links stay unresolved: GitHub knows files by their paths in the repository.
+        for part in std::path::absolute(path).unwrap_or_default().components() {
+            match part {
+                Component::ParentDir => drop(whole.pop()),
+                other => whole.push(other),
+            }
+        }
+        let within = self.0.as_ref().and_then(|checkout| whole.strip_prefix(checkout).ok());
+        within.unwrap_or(path).to_owned()
+    }
+}
+
+/// Returns the text if it has at most `room` UTF-16 units, and otherwise its beginning and a line with `…`.
+fn shortened(mut text: String, room: usize) -> String {
+    const CUT: &str = "…\n";
+    if text.encode_utf16().count() <= room {
+        return text;
+    }
+    let mut length = CUT.encode_utf16().count();
+    let end = text.char_indices().find(|(_, letter)| {
+        length += letter.len_utf16();
+        length > room
+    });
+    text.truncate(end.map_or(0, |(end, _)| end));
+    text + CUT
+}
+
+/// Returns the first line number that the run named for its script, as in `scripts/heal.txt:12`.
+fn line_named(case: &Case, stderr: &str) -> Option<usize> {
+    let name = format!("{}:", case.script.display());
+    stderr.match_indices(&name).find_map(|(at, _)| {
+        let digits: String = stderr[at + name.len()..].chars().take_while(char::is_ascii_digit).collect();
+        digits.parse().ok()
+    })
+}
+
+/// Escapes a message, so that it is one line.
+fn data(text: &str) -> String {
+    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+}
+
+/// Escapes the value of a property, which ends at a comma or colon.
+fn property(text: &str) -> String {
+    data(text).replace(':', "%3A").replace(',', "%2C")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_ends_a_command_early() {
+        assert_eq!(data("a: 50%\r\nb::c"), "a: 50%25%0D%0Ab::c");
+        assert_eq!(property("a,b:c\n"), "a%2Cb%3Ac%0A");
+    }
+
+    #[test]
+    fn a_long_message_is_cut_off() {
+        let smiles = |count: usize| "\u{1f600}".repeat(count);
+        assert_eq!(shortened(smiles(50), 100), smiles(50));
+        assert_eq!(shortened(smiles(51), 100), smiles(49) + "…\n");
+        assert_eq!(shortened(smiles(51), 101), smiles(49) + "…\n");
+    }
+
+    #[test]
+    fn the_line_is_the_one_that_was_named() {
+        let case = Case::new(Path::new("scripts"), Path::new("snapshots"), Path::new("a.txt"));
+        let named = |text| line_named(&case, text);
+        assert_eq!(named("repeat: scripts/a.txt\nfailed: scripts/a.txt:12: x\nfailed: scripts/a.txt:14: y"), Some(12));
+        assert_eq!(named(" --> scripts/a.txt:3:5"), Some(3));
+        assert_eq!(named("scripts/a.txt: nothing"), None);
+    }
+}

@@ -1,0 +1,210 @@
+//! Compares the snapshots of one run with golden files, or writes them: `master run --snapshots`.
+//!
+//! This happens after the run, so that the run, its transcript and its trace do not depend on golden files. The caller
+//! accepts snapshots only if the run passed.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::{Snapshot, TakenSnapshots};
+
+use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
+use crate::cause::first_difference;
+use crate::comparison;
+use crate::folder::{LockedGolden, golden_files};
+use crate::header::GoldenKind;
+use crate::outcome::FindingKind;
+use crate::run::ChildProcesses;
+
+/// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
+/// they were taken.
+///
+/// # Errors
+/// If a golden file exists and cannot be read.
+pub fn compare_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
+    let mut mismatches = Vec::new();
+    for Snapshot { line, name, text } in &*snapshots.in_order() {
+        let path = folder.join(file_name(name));
+        if let Some(what) = comparison::compare(read(&path)?.as_deref(), text) {
+            mismatches.push(SnapshotMismatch { line: *line, name: name.clone(), path, what });
+        }
+    }
+    Ok(mismatches)
+}
+
+impl SnapshotMismatch {
+    /// Returns whether the golden file exists, and has other content than the snapshot.
+    #[must_use]
+    pub fn differs(&self) -> bool {
+        matches!(self.what, FindingKind::Differs(_))
+    }
+}
+
+/// Returns the golden files of snapshots in `folder` that the run did not take, each with the name of its snapshot.
+///
+/// # Errors
+/// If the folder exists and cannot be read.
+pub fn unused_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<(String, PathBuf)>, SystemError> {
+    let mut files = golden_files(folder)?;
+    files.remove(TRANSCRIPT);
+    for snapshot in &*snapshots.in_order() {
+        files.remove(&file_name(&snapshot.name));
+    }
+    // The folder may also hold scripts and other text files.
+    let is_snapshot = |path: &PathBuf| {
+        read(path).ok().flatten().is_some_and(|bytes| comparison::shows_servers(&String::from_utf8_lossy(&bytes)))
+    };
+    let named = |path: PathBuf| (path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), path);
+    Ok(files.iter().map(|file| folder.join(file)).filter(is_snapshot).map(named).collect())
+}
+
+/// Writes the snapshots that differ to golden files in `folder`, which is created if it is absent. Lines with holes
+/// stay if they match. Returns the paths of the written files.
+///
+/// # Errors
+/// If a golden file cannot be read or written, or has malformed holes.
+pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
+    let mismatches = compare_snapshots(snapshots, folder)?;
+    if mismatches.is_empty() {
+        return Ok(Vec::new());
+    }
+    let texts = snapshots.texts();
+    // No runs are in progress, so there are no processes whose shutdown must be observed.
+    let locked = LockedGolden::acquire(folder, &ChildProcesses::default())?;
+    for SnapshotMismatch { name, path, .. } in &mismatches {
+        let attempt = || format!("accept {}", path.display());
+        let accepted = comparison::accepted(&file_name(name), read(path)?.as_deref(), &texts[name]);
+        let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
+        locked.write(&file_name(name), &accepted)?;
+    }
+    Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
+}
+
+/// Compares a run with the golden files in `folder`, as far as there are any. Returns the first difference in one line.
+/// The run is given by its transcript, what it has printed, and its snapshots.
+///
+/// # Errors
+/// If a golden file cannot be read, or is malformed.
+pub fn first_difference_from(
+    folder: &Path,
+    [transcript, printed]: [&str; 2],
+    snapshots: &TakenSnapshots,
+) -> Result<Option<String>, SystemError> {
+    let path = folder.join(TRANSCRIPT);
+    let of_output = read(&path)?.and_then(|golden| match comparison::kind_of(&golden) {
+        GoldenKind::Transcript => comparison::compare(Some(&golden), transcript),
+        GoldenKind::Printed => comparison::compare(Some(&golden), printed),
+        GoldenKind::Expectations => None,
+    });
+    let of_snapshots = compare_snapshots(snapshots, folder)?
+        .into_iter()
+        .map(|one| (format!("the snapshot `{}`", one.name), one.path, one.what));
+    let mut mismatches = of_output.map(|what| ("the output".to_owned(), path, what)).into_iter().chain(of_snapshots);
+    let Some((name, path, what)) = mismatches.next() else { return Ok(None) };
+    match what.difference().and_then(first_difference) {
+        Some(difference) => Ok(Some(format!("{name} differs from its golden file at {difference}"))),
+        None => Err(SystemError {
+            attempt: format!("compare with {}", path.display()),
+            source: std::io::Error::other(what.sentence()),
+        }),
+    }
+}
+
+fn file_name(name: &str) -> String {
+    format!("{name}.{GOLDEN_ENDING}")
+}
+
+fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
+    comparison::read(path).map_err(SystemError::while_trying(|| format!("read {}", path.display())))
+}
+
+/// A snapshot that differs from its golden file.
+#[derive(Clone, Debug)]
+pub struct SnapshotMismatch {
+    /// The line number of the command in the script that took the snapshot.
+    pub line: usize,
+    name: String,
+    path: PathBuf,
+    what: FindingKind,
+}
+
+/// Writes a sentence, with the diff below it.
+impl fmt::Display for SnapshotMismatch {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, path, what, .. } = self;
+        let path = path.display();
+        match what {
+            FindingKind::Missing { .. } => {
+                write!(
+                    formatter,
+                    "the snapshot `{name}` has no golden file: {path} does not exist; use --accept to create it"
+                )
+            }
+            FindingKind::Differs(difference) => {
+                let difference = difference.to_string();
+                write!(formatter, "the snapshot `{name}` differs from {path}\n{}", difference.trim_end())
+            }
+            other => {
+                write!(formatter, "the snapshot `{name}` cannot be compared with {path}: {}", other.sentence())
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use splitbrain_core::base::Time;
+    use splitbrain_core::trace::{EventHeader, Observer as _, ScriptEvent};
+
+    use super::*;
+
+    /// Returns two snapshots, taken on lines 7 and 8.
+    fn snapshots(texts: [&str; 2]) -> TakenSnapshots {
+        let mut snapshots = TakenSnapshots::default();
+        for ((line, name), text) in [(7, "a"), (8, "b")].into_iter().zip(texts) {
+            snapshots
+                .observe(EventHeader { event: 1, at: Time(0) }, &ScriptEvent::Snapshot { line, name, text }.into())
+                .unwrap();
+        }
+        snapshots
+    }
+
+    fn messages(snapshots: &TakenSnapshots, folder: &Path) -> Vec<String> {
+        let message = |mismatch: SnapshotMismatch| format!("{}: {mismatch}", mismatch.line);
+        let path = folder.display().to_string();
+        compare_snapshots(snapshots, folder)
+            .unwrap()
+            .into_iter()
+            .map(message)
+            .map(|text| text.replace(&path, "DIR"))
+            .collect()
+    }
+
+    #[test]
+    fn what_is_accepted_is_compared_and_only_what_differs_is_written() {
+        let folder = tempfile::tempdir().unwrap();
+        let goldens = folder.path().join("not/yet/there");
+        let before = snapshots(["s1: x\n", "s1: y\n"]);
+        assert_eq!(
+            messages(&before, &goldens),
+            [
+                "7: the snapshot `a` has no golden file: DIR/a.txt does not exist; use --accept to create it",
+                "8: the snapshot `b` has no golden file: DIR/b.txt does not exist; use --accept to create it"
+            ]
+        );
+        assert_eq!(accept_snapshots(&before, &goldens).unwrap(), [goldens.join("a.txt"), goldens.join("b.txt")]);
+        assert!(messages(&before, &goldens).is_empty());
+        let after = snapshots(["s1: x\n", "s1: y\nz"]);
+        assert_eq!(
+            messages(&after, &goldens),
+            ["8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"]
+        );
+        assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
+        // No partial file is left beside the golden files.
+        assert_eq!(fs::read_dir(&goldens).unwrap().count(), 2);
+        assert_eq!(fs::read_to_string(goldens.join("b.txt")).unwrap(), "s1: y\nz");
+    }
+}

@@ -1,0 +1,247 @@
+//! Runs all selected scripts, several at once, and reports them in order.
+//!
+//! Each worker thread takes the next case. The calling thread reports outcomes, and polls for an interruption. When the
+//! runner is interrupted, it asks every run to exit, and kills those that are still there after a timeout.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::{NonZeroU32, NonZeroUsize};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::time::Instant;
+
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_process::Removal;
+use splitbrain_record::KeptRecords;
+use splitbrain_sim::cluster::Interruption;
+
+use crate::case::Case;
+use crate::case_runner::{CaseRunner, Progress};
+use crate::discovery::{DiscoveryError, ScriptSelection, discover};
+use crate::earlier_rules::EarlierRules;
+use crate::folder::unreferenced;
+use crate::header::GoldenKind;
+use crate::mode::Mode;
+use crate::outcome::CaseStatus;
+use crate::report::Reporters;
+use crate::run::{ChildProcesses, RunStarter, ShutdownStage};
+use crate::run_page::PageDrawer;
+use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
+
+/// The scripts to test, and how.
+#[derive(Clone, Debug)]
+pub struct Suite {
+    /// Which scripts.
+    pub selection: ScriptSelection,
+    /// The path of the program `master`.
+    pub program: PathBuf,
+    /// How many scripts are run at once.
+    pub jobs: NonZeroUsize,
+    /// How often each script is run. Its runs must be equal.
+    pub repeat: NonZeroU32,
+    /// Whether golden files are compared or written.
+    pub mode: Mode,
+    /// Whether golden files of earlier releases pass.
+    pub earlier_rules: EarlierRules,
+    /// What newly accepted golden files contain. Without a choice this is usually the transcript.
+    pub new_goldens: Option<GoldenKind>,
+    /// Further options of `master run` for every run, such as `--step-limit 5`.
+    pub run_options: Vec<String>,
+}
+
+/// The totals of a suite.
+#[derive(Clone, Debug, Default)]
+pub struct Summary {
+    /// The number of selected scripts.
+    pub scripts: usize,
+    /// The number of cases: a script for several protocols has one for each.
+    pub cases: usize,
+    /// How many cases ended with each status.
+    pub counts: BTreeMap<CaseStatus, usize>,
+    /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
+    pub unreferenced: Vec<PathBuf>,
+    /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
+    /// golden files are.
+    pub left_out: Vec<PathBuf>,
+    /// The wall time of the suite.
+    pub wall: WallTime,
+    /// Whether the suite ran to its end.
+    pub end: SuiteEnd,
+}
+
+/// Whether a suite ran to its end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SuiteEnd {
+    /// Every script was run.
+    #[default]
+    Complete,
+    /// The runner was interrupted.
+    Interrupted,
+}
+
+impl Summary {
+    /// Returns the verdict that decides the exit code: the worst verdict of all cases.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self.end {
+            SuiteEnd::Interrupted => Verdict::Interrupted,
+            SuiteEnd::Complete => {
+                let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
+                self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max)
+            }
+        }
+    }
+}
+
+/// Runs the selected scripts and reports their outcomes.
+///
+/// # Errors
+/// Nothing was run, or a report cannot be written.
+pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters) -> Result<Verdict, DiscoveryError> {
+    let found = discover(&suite.selection)?;
+    let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
+    let temporary = temporary.map_err(SystemError::while_trying(|| {
+        format!("create a directory for snapshots in {}", std::env::temp_dir().display())
+    }))?;
+    let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
+    let kept = KeptRecords::of_user()?;
+    kept.iter().for_each(KeptRecords::make_room);
+    let start = now();
+    reports.begin(&found.cases)?;
+    let starter = RunStarter {
+        program: suite.program.clone(),
+        options: suite.run_options.clone(),
+        processes: ChildProcesses::default(),
+    };
+    let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
+    let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
+    let pages = reports.need_pages().then(PageDrawer::default);
+    run_all(suite, &found.cases, &starter, (temporary.path(), kept.as_ref(), pages.as_ref()), |finished| {
+        let mut reporter =
+            OrderedReporter { processes: &starter.processes, interruption, reports, summary: &mut summary };
+        reporter.report(finished)
+    })?;
+    if interruption.happened() {
+        summary.end = SuiteEnd::Interrupted;
+    } else if let Some(goldens) = &found.goldens {
+        summary.unreferenced = unreferenced(&suite.selection.scripts, &suite.selection.snapshots, goldens)?;
+    }
+    summary.left_out = found.left_out;
+    summary.wall = start.elapsed();
+    reports.end(&summary)?;
+    Ok(summary.verdict())
+}
+
+/// Runs the cases in worker threads while this thread reports.
+fn run_all(
+    suite: &Suite,
+    cases: &[Case],
+    starter: &RunStarter,
+    (temporary, kept, pages): (&Path, Option<&KeptRecords>, Option<&PageDrawer>),
+    report: impl FnOnce(&Receiver<Progress>) -> Result<(), SystemError>,
+) -> Result<(), SystemError> {
+    let &Suite { ref selection, mode, earlier_rules, new_goldens, repeat, .. } = suite;
+    let next = AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        let (sender, receiver) = channel();
+        for worker in 0..suite.jobs.get().min(cases.len()) {
+            let (next, sender) = (&next, sender.clone());
+            let run = move || {
+                let progress = &sender;
+                let runner = CaseRunner {
+                    selection,
+                    starter,
+                    mode,
+                    earlier_rules,
+                    new_goldens,
+                    repeat,
+                    temporary,
+                    kept,
+                    pages,
+                    progress,
+                };
+                run_cases(&runner, cases, next);
+            };
+            let started = std::thread::Builder::new().spawn_scoped(scope, run);
+            // The first thread is required. If a further one cannot be started, the suite only takes longer.
+            if worker == 0 {
+                started.map_err(SystemError::while_trying(|| "start a thread to run scripts".to_owned()))?;
+            }
+        }
+        // The receiver disconnects when the last sender is dropped. Without this, reporting would never end.
+        drop(sender);
+        report(&receiver)
+    })
+}
+
+/// Runs one case after the other until none is left or the runner shuts down.
+fn run_cases(runner: &CaseRunner<'_>, cases: &[Case], next: &AtomicUsize) {
+    while !runner.starter.processes.is_shutting_down() {
+        let position = next.fetch_add(1, Ordering::Relaxed);
+        let Some(case) = cases.get(position) else { return };
+        let outcome = Box::new(runner.run(case, position));
+        // The receiver is gone once a report has failed.
+        if runner.progress.send(Progress::Finished(position, outcome)).is_err() {
+            return;
+        }
+    }
+}
+
+/// Reports outcomes in the order of the cases, whatever order they finish in.
+struct OrderedReporter<'a> {
+    processes: &'a ChildProcesses,
+    interruption: &'a Interruption,
+    reports: &'a mut Reporters,
+    summary: &'a mut Summary,
+}
+
+impl OrderedReporter<'_> {
+    fn report(&mut self, progress: &Receiver<Progress>) -> Result<(), SystemError> {
+        let result = self.report_in_order(progress);
+        if result.is_err() {
+            // The worker threads are joined before the error is returned, so that their runs have to end.
+            self.processes.shut_down(ShutdownStage::Terminating);
+        }
+        result
+    }
+
+    fn report_in_order(&mut self, progress: &Receiver<Progress>) -> Result<(), SystemError> {
+        let mut waiting = BTreeMap::new();
+        let mut next = 0;
+        let mut terminated: Option<Instant> = None;
+        loop {
+            match progress.recv_timeout(POLL_INTERVAL) {
+                // A run that was asked to exit has an incomplete transcript.
+                Ok(_) if self.interruption.happened() => {}
+                Ok(Progress::Accepts(outcome, answer)) => {
+                    self.reports.accepts(&outcome)?;
+                    // The send fails if the worker thread has panicked. The panic is reported when the thread is
+                    // joined.
+                    let _ = answer.send(());
+                }
+                Ok(Progress::Finished(position, outcome)) => {
+                    self.reports.finished(&outcome);
+                    waiting.insert(position, outcome);
+                }
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            }
+            // A finished outcome waits until all cases before it have been reported.
+            while let Some(outcome) = waiting.remove(&next) {
+                next += 1;
+                *self.summary.counts.entry(outcome.status).or_default() += 1;
+                self.reports.outcome(&outcome)?;
+            }
+            match terminated {
+                None if self.interruption.happened() => {
+                    self.processes.shut_down(ShutdownStage::Terminating);
+                    terminated = Some(now());
+                }
+                // Runs that are started after this are killed too, see `ChildProcesses::add`.
+                Some(since) if since.elapsed() >= EXIT_TIMEOUT => self.processes.shut_down(ShutdownStage::Killed),
+                None | Some(_) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! Parses the lines that users type at the console of a server or client, and explains mistakes.
+//!
+//! Names, arguments and help come from the [table of commands](TABLE) of scripts. A server can cut and mend only its
+//! own links, and only in both directions.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use splitbrain_console::{Typing, complete_with, help_topic};
+use splitbrain_core::base::input_text::typed;
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::store::Operation;
+use splitbrain_script::{
+    CommandInfo, ConsoleForm, ConsoleParser, Diagnostic, DiagnosticReport, LinkSelector, LinkWays, Target, UsedKeys,
+    nearest,
+};
+use splitbrain_sim::experiment::{Command, ConsoleRequest, ShownState, Statement, TABLE, in_columns};
+
+/// The command that prints help.
+const HELP: &str = "help";
+
+/// A command that was typed at a console.
+///
+/// Invariants:
+/// 1. `Operation` and `Attach` are typed at clients only; `Fail`, `Show`, `Cut`, `Mend` and `Connect` at servers only.
+/// 2. All nodes in a command are servers of the cluster. `Cut` and `Mend` name at least one server, and never the
+///    server of the console.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsoleCommand {
+    /// Carries out an operation, and prints its answer.
+    Operation(Operation),
+    /// Makes this server the one that the client asks first.
+    Attach(NodeName),
+    /// Asks a server to lead. This may be the server of the console.
+    Nominate(NodeName),
+    /// Crashes the server at once.
+    Fail,
+    /// Ends the node.
+    Leave,
+    /// Prints a part of the server's state.
+    Show(ShownState),
+    /// Cuts the links to these servers, in both directions.
+    Cut(BTreeSet<NodeName>),
+    /// Mends the links to these servers, in both directions.
+    Mend(BTreeSet<NodeName>),
+    /// Mends the links to all other servers except some.
+    Connect {
+        /// The servers whose links stay as they are.
+        but: BTreeSet<NodeName>,
+    },
+    /// Prints this text, which has several lines.
+    Help(String),
+}
+
+/// Parses the lines of one console.
+pub struct ConsoleReader {
+    parser: ConsoleParser<Rc<dyn Command>>,
+    node: NodeName,
+    servers: BTreeSet<NodeName>,
+    keys: UsedKeys,
+}
+
+impl ConsoleReader {
+    /// Returns the parser for the console of `node`, in a cluster of `servers`.
+    #[must_use]
+    pub fn new(node: NodeName, servers: &[NodeName]) -> Self {
+        Self {
+            parser: ConsoleParser::new(&TABLE, node, servers),
+            node,
+            servers: servers.iter().copied().collect(),
+            keys: UsedKeys::default(),
+        }
+    }
+
+    /// Adds the ports at which servers listen. A link can then also be named by a port.
+    #[must_use]
+    pub fn with_ports(self, ports: impl IntoIterator<Item = (NodeName, u16)>) -> Self {
+        Self { parser: self.parser.with_ports(ports), ..self }
+    }
+
+    /// Returns the prompt, such as `server 1> `.
+    #[must_use]
+    pub fn prompt(&self) -> String {
+        format!("{}> ", self.node.in_words())
+    }
+
+    /// Returns the names of all commands at this console, with `help`, in byte order.
+    #[must_use]
+    pub fn names(&self) -> Vec<&'static str> {
+        let mut names: Vec<_> = self.parser.names().chain([HELP]).collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// Returns the prompt and the completion for the first line.
+    #[must_use]
+    pub fn typing(&self) -> Typing {
+        let typing = Typing::new(&self.prompt());
+        self.complete(&typing);
+        typing
+    }
+
+    /// Updates the completion with the keys that were typed so far.
+    pub fn complete(&self, typing: &Typing) {
+        let (parser, keys) = (self.parser.clone(), self.keys.clone());
+        typing.complete_by(move |line| complete_with(&[HELP], line, |line| parser.complete(line, &keys)));
+    }
+
+    /// Parses a line. Returns `None` if it is blank or a comment. `number` is the number of the line, from 1.
+    ///
+    /// # Errors
+    /// The mistakes in the line, as a text of several lines without the last line break.
+    pub fn read(&mut self, number: usize, text: &str) -> Result<Option<ConsoleCommand>, String> {
+        let explain = |mistakes: Vec<Diagnostic>| {
+            DiagnosticReport::of_line(&self.node.in_words(), (number, text), mistakes).brief()
+        };
+        // `help` is not in the table of commands, so the parser does not know it.
+        if let Some(topic) = help_topic(&typed(text)) {
+            return help(self.node.kind, topic).map(|text| Some(ConsoleCommand::Help(text)));
+        }
+        match self.parser.parse(number, text) {
+            Ok(None) => Ok(None),
+            Ok(Some(statement)) => {
+                self.keys.note(statement.action.operation().map(|(_, operation)| operation));
+                self.command(&statement).map(Some).map_err(|mistake| explain(vec![*mistake]))
+            }
+            Err(mistakes) => Err(explain(mistakes)),
+        }
+    }
+
+    /// Converts a parsed statement to a command of this console. Returns a mistake if a node by hand cannot do what a
+    /// script can.
+    fn command(&self, statement: &Statement) -> Result<ConsoleCommand, Box<Diagnostic>> {
+        if let Some((_, operation)) = statement.action.operation() {
+            return Ok(ConsoleCommand::Operation(operation));
+        }
+        let request = statement.action.console_request(statement.typed_name).expect("every line is typed at a console");
+        Ok(match request {
+            ConsoleRequest::Attach(server) => ConsoleCommand::Attach(server),
+            ConsoleRequest::Nominate(servers) => match servers_of(statement, servers)?.as_slice() {
+                [server] => ConsoleCommand::Nominate(*server),
+                _ => {
+                    return Err(refuse(
+                        statement,
+                        "takes exactly one server",
+                        "name the server that should become leader",
+                    ));
+                }
+            },
+            ConsoleRequest::Fail => ConsoleCommand::Fail,
+            ConsoleRequest::Leave => ConsoleCommand::Leave,
+            ConsoleRequest::Show(shown) => ConsoleCommand::Show(shown),
+            ConsoleRequest::Cut(links) => ConsoleCommand::Cut(self.others(statement, links)?),
+            ConsoleRequest::Mend(links) => ConsoleCommand::Mend(self.others(statement, links)?),
+            ConsoleRequest::Connect(but) => {
+                ConsoleCommand::Connect { but: servers_of(statement, but)?.into_iter().collect() }
+            }
+        })
+    }
+
+    /// Returns the servers at the other ends of the selected links.
+    fn others(&self, statement: &Statement, links: &LinkSelector) -> Result<BTreeSet<NodeName>, Box<Diagnostic>> {
+        if links.ways == LinkWays::One {
+            return Err(refuse(
+                statement,
+                "does not support one-way links at a console",
+                "remove the arrow to affect both directions; only scripts support one-way links",
+            ));
+        }
+        if !statement.roles.is_empty() {
+            return Err(refuse_roles(statement));
+        }
+        let servers: Vec<_> = self.servers.iter().copied().collect();
+        let mut others = BTreeSet::new();
+        // Only a selection by role needs the current roles, and was refused above.
+        for (one, other) in links.directed(&servers, |_| Vec::new()) {
+            if one != self.node && other != self.node {
+                let node = self.node;
+                let what = format!("can only change the links of {node}, not the link between {one} and {other}");
+                let where_it_is = format!("type it at the console of {} or {}", one.in_words(), other.in_words());
+                return Err(refuse(statement, &what, &where_it_is));
+            }
+            others.insert(if one == self.node { other } else { one });
+        }
+        if others.is_empty() {
+            return Err(refuse(statement, "matches no link", "the cluster has only one server"));
+        }
+        Ok(others)
+    }
+}
+
+/// Returns the servers that are named by their numbers.
+fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>, Box<Diagnostic>> {
+    let server = |target: &Target| match target {
+        Target::Node(reference) => Ok(reference.name),
+        Target::Role(_) => Err(refuse_roles(statement)),
+    };
+    targets.iter().map(server).collect()
+}
+
+/// Refuses a role such as `leader` in place of a server: a node by hand does not know for sure who has which role.
+fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
+    refuse(
+        statement,
+        "takes server ids at this console, not roles such as `leader`",
+        "a console does not know the roles of other servers; type `printRole` at a server's console to see its role",
+    )
+}
+
+/// Returns a mistake for a command that this console has, but not with these arguments.
+fn refuse(statement: &Statement, what: &str, help: &str) -> Box<Diagnostic> {
+    let message = format!("`{}` {what}", statement.typed_name);
+    let label = "this command has invalid arguments";
+    Box::new(Diagnostic::new(message, statement.place).label(label).help(help))
+}
+
+/// Returns the help on `topic` for the consoles of this kind of node, without the last line break. Without a topic it
+/// lists all commands, one a line. A topic may also be the first word of several commands, such as `print`.
+///
+/// # Errors
+/// No command has this name. The error suggests another one.
+fn help(kind: NodeKind, topic: &str) -> Result<String, String> {
+    if topic.is_empty() {
+        return Ok(list(kind));
+    }
+    let begins = |name: &&str| *name == topic || name.split(' ').next() == Some(topic);
+    let found = entries(kind).filter(|(_, console)| console.names.iter().any(begins));
+    let texts: Vec<_> = found.map(|(command, console)| describe(command, console)).collect();
+    if !texts.is_empty() {
+        return Ok(texts.join("\n\n"));
+    }
+    let elsewhere = if kind.is_server() { NodeKind::Client } else { NodeKind::Server };
+    if let Some((_, console)) = entries(elsewhere).find(|(_, console)| console.names.iter().any(begins)) {
+        return Err(format!("`{topic}` is only available at a {elsewhere} console: {}", console.summary));
+    }
+    let near = nearest(topic, entries(kind).flat_map(|(_, console)| console.names.iter().copied()));
+    let near =
+        near.map_or_else(|| "type `help` for a list of commands".to_owned(), |near| format!("did you mean `{near}`?"));
+    Err(format!("unknown {kind} command `{topic}`; {near}"))
+}
+
+/// Returns the commands of the consoles of this kind of node, in the order of the table.
+fn entries(kind: NodeKind) -> impl Iterator<Item = (&'static CommandInfo, ConsoleForm)> {
+    let at = move |command: &'static CommandInfo| command.consoles.iter().map(move |console| (command, *console));
+    TABLE.commands().flat_map(at).filter(move |(_, console)| console.of == kind)
+}
+
+fn list(kind: NodeKind) -> String {
+    let mut rows: Vec<_> =
+        entries(kind).map(|(command, console)| (command.usage_by_hand(console), console.summary)).collect();
+    rows.push((format!("{HELP} [NAME]"), "List the commands, or describe one."));
+    in_columns(&rows.iter().map(|(usage, summary)| (usage.as_str(), *summary)).collect::<Vec<_>>())
+}
+
+fn describe(command: &CommandInfo, console: ConsoleForm) -> String {
+    let mut text = format!("{}\n{}", command.usage_by_hand(console), console.summary);
+    if let [_, also @ ..] = console.names
+        && !also.is_empty()
+    {
+        text.push_str(&format!("\nalso:    {}", also.join(", ")));
+    }
+    text.push_str(&format!("\nexample: {}", console.example_by_hand()));
+    text
+}
+
+#[cfg(test)]
+mod tests;

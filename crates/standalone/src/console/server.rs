@@ -1,0 +1,149 @@
+//! The console of a server: carries out what the user types, and prints parts of the server's state.
+
+use std::collections::BTreeSet;
+
+use nix::sys::signal::{Signal, raise};
+use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::wire::control::{InspectOk, Part};
+use splitbrain_core::wire::printed::{self, CutDirection};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::server::{self, RunningServer, ServerHandle, ServerOptions};
+use splitbrain_sim::experiment::ShownState;
+
+use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
+
+/// Runs a server with its console until it is told to leave.
+///
+/// If the input ends before its first line, as for a process in the background, the server runs without a console.
+///
+/// # Errors
+/// The terminal cannot be used.
+pub fn run_server(options: NodeOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
+    let (console, terminal) = Console::open(&options)?;
+    let (node, printer) = (options.node, console.printer.clone());
+    let result = server::serve(options, server, printer.remarks(), move |server| {
+        let printer = console.printer.clone();
+        console.attend(ServerConsole { node, server, printer })
+    });
+    // From now on remarks are written at once. One that waits for the next prompt would be lost.
+    terminal.restore();
+    Ok(result.unwrap_or_else(|error| {
+        printer.remark(&format!("error: {error}"));
+        error.verdict()
+    }))
+}
+
+/// The server, as its console sees it.
+struct ServerConsole {
+    node: NodeName,
+    server: ServerHandle,
+    printer: Printer,
+}
+
+impl ConsoleNode for ServerConsole {
+    fn execute(&mut self, command: ConsoleCommand) -> Option<Result<String, String>> {
+        let remarks = match command {
+            ConsoleCommand::Fail => crash(),
+            ConsoleCommand::Show(shown) => return self.show(shown).map(|shown| shown.map(|lines| lines.join("\n"))),
+            ConsoleCommand::Cut(others) => self.change(others, RunningServer::cut, "already cut")?,
+            ConsoleCommand::Mend(others) => self.change(others, RunningServer::mend, "not cut")?,
+            ConsoleCommand::Connect { but } => {
+                let cut = self.server.ask(move |server| server.connect(&but))?;
+                cut.into_iter().map(|other| format!("the link {} {other} stays cut", self.node)).collect()
+            }
+            ConsoleCommand::Nominate(other) => {
+                self.server.ask(move |server| server.nominate(other))?.into_iter().collect()
+            }
+            ConsoleCommand::Help(_) | ConsoleCommand::Leave => unreachable!("the console does that"),
+            ConsoleCommand::Operation(_) | ConsoleCommand::Attach(_) => {
+                unreachable!("the table offers it at a client only")
+            }
+        };
+        Some(Err(remarks.join("\n")))
+    }
+
+    fn answer_failed(&mut self, error: &SystemError) {
+        self.printer.remark(&error.to_string());
+    }
+
+    fn leave(&mut self, verdict: Verdict) {
+        // The server may have left already.
+        let _ = self.server.ask(move |server| server.leave(verdict));
+    }
+
+    fn end(&mut self, end: ConsoleInput, past: PastLines) {
+        match end {
+            ConsoleInput::Failed(error) => {
+                self.printer.remark(&format!("{error}; the server keeps running without a console"));
+            }
+            ConsoleInput::Interrupted => self.leave(Verdict::Interrupted),
+            ConsoleInput::End | ConsoleInput::Line { .. } | ConsoleInput::BlockDropped => {
+                // If the input ends before its first line, the server was probably started in the background, and
+                // continues.
+                if past.was_used || self.printer.is_interactive() {
+                    self.leave(past.verdict);
+                }
+            }
+        }
+    }
+}
+
+impl ServerConsole {
+    /// Cuts or mends links. Returns a remark for each link that was already in that state; `already` describes the
+    /// state.
+    fn change(
+        &self,
+        others: BTreeSet<NodeName>,
+        change: fn(&mut RunningServer, NodeName) -> bool,
+        already: &str,
+    ) -> Option<Vec<String>> {
+        let unchanged = self
+            .server
+            .ask(move |server| others.into_iter().filter(|other| !change(server, *other)).collect::<Vec<_>>())?;
+        Some(unchanged.into_iter().map(|other| format!("the link {} {other} is {already}", self.node)).collect())
+    }
+
+    /// Returns the lines that show a part of the server's state, or the reason if it has no such part. Returns `None`
+    /// if the server has left.
+    fn show(&self, shown: ShownState) -> Option<Result<Vec<String>, String>> {
+        Some(match shown {
+            ShownState::Blockchain => self.entries(Part::Chain, |piece| piece.chain)?.map(|blocks| as_lines(&blocks)),
+            ShownState::Log => self.entries(Part::Log, |piece| piece.log)?.map(|entries| as_lines(&entries)),
+            ShownState::Queue => self.entries(Part::Queue, |piece| piece.queue)?.map(|requests| as_lines(&requests)),
+            ShownState::Depth => self.server.ask(|server| server.depth())?.map(|depth| vec![depth.to_string()]),
+            ShownState::Store => {
+                let entries = self.entries(Part::Store, |piece| piece.store)?;
+                entries.map(|entries| printed::store(entries.iter().map(|(key, value)| (key, value))))
+            }
+            ShownState::Role => {
+                let role = self.server.ask(|server| server.role())?;
+                role.map(|(role, term, queued)| vec![printed::role(role, term, queued)])
+            }
+            ShownState::BrokenLinks => {
+                let others = self.server.ask(|server| server.cut_links())?;
+                Ok(others.into_iter().map(|other| printed::cut_link(self.node, other, CutDirection::Both)).collect())
+            }
+        })
+    }
+
+    /// Asks the server for all entries of a part of its state.
+    fn entries<T: Send + 'static>(
+        &self,
+        part: Part,
+        entries: fn(InspectOk) -> Option<Vec<T>>,
+    ) -> Option<Result<Vec<T>, String>> {
+        self.server.ask(move |server| server.inspect(part, entries))
+    }
+}
+
+fn as_lines(entries: &[impl ToString]) -> Vec<String> {
+    entries.iter().map(ToString::to_string).collect()
+}
+
+/// Ends this process at once, like a power failure: nothing is flushed, closed or sent.
+fn crash() -> ! {
+    // No process can handle SIGKILL, so `raise` returns only if the signal could not be sent.
+    let _ = raise(Signal::SIGKILL);
+    std::process::abort()
+}
