@@ -26,4 +26,5 @@ pub mod trace;
 pub mod addresses;
 pub mod gateway;
 pub mod late_output;
+pub mod node_options;
 pub mod run_directory;

@@ -195,7 +195,7 @@ fn wait_between(begin: Span, end: Span) -> Option<Action> {
 
 /// Returns whether a command can fail a schedule. A snapshot cannot, because a search has no golden files.
 pub(super) fn is_check(statement: &Statement, is_in_period: bool) -> bool {
-    let is_exec = statement.command.phase == Phase::Operation && statement.action.needs_network();
+    let is_exec = statement.command.phase == Phase::Operation && statement.action.needs().network;
     let is_compared = statement.command.is_check && statement.action.snapshot_name().is_none();
     is_compared || statement.command.must_succeed || is_exec && !is_in_period
 }

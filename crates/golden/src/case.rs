@@ -142,7 +142,9 @@ pub(super) fn runs_program(script: &Path) -> bool {
 
 /// Returns whether servers of a script communicate over TCP or UDP.
 pub(super) fn has_network(script: &Path) -> bool {
-    statements(script).is_some_and(|statements| statements.iter().any(|one| one.action.chooses_network()))
+    statements(script).is_some_and(|statements| {
+        statements.iter().any(|one| one.action.node_spec().is_some_and(|spec| spec.network.is_some()))
+    })
 }
 
 fn has_command(script: &Path, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {

@@ -100,7 +100,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
         None => script.canonical(),
     };
     let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
-    let Some(first_run) = script.statements.iter().position(|statement| statement.action.chooses_own_program()) else {
+    let Some(first_run) = script.statements.iter().position(|statement| statement.action.node_spec().is_some()) else {
         return mistake(format_args!(
             "{shown} has no `run` command, so it would not start the submission; add `run`, or pass --program"
         ));
@@ -122,7 +122,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
             "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
         ));
     }
-    let runs = statements().filter(|statement| statement.action.chooses_own_program());
+    let runs = statements().filter(|statement| statement.action.node_spec().is_some());
     let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
     let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
     let programs = programs.collect();
@@ -140,7 +140,7 @@ fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError
     let command = script::parse(&TABLE, &Source::from_bytes("--program", line.clone().into())?)?.statements[0]
         .arguments[0]
         .clone();
-    let mut runs = script.statements.iter_mut().filter(|statement| statement.action.chooses_own_program()).peekable();
+    let mut runs = script.statements.iter_mut().filter(|statement| statement.action.node_spec().is_some()).peekable();
     let first_line = if runs.peek().is_none() { line } else { String::new() };
     runs.for_each(|run| run.arguments[0].clone_from(&command));
     Ok(first_line + &script.canonical())

@@ -109,10 +109,7 @@ pub trait Confinement {
 impl Launcher {
     /// Returns the command line of the program, if it is one of the user's.
     pub fn user_program(&self) -> Option<&[String]> {
-        match &self.program {
-            ServerProgram::Command(words, ..) if self.name.is_server() => Some(words),
-            ServerProgram::Command(..) | ServerProgram::Protocol(_) | ServerProgram::Networked(_) => None,
-        }
+        if self.name.is_server() { Some(&self.program.piped()?.words) } else { None }
     }
 
     /// Returns how the program keeps time, or `None` if that is not known. Nodes of splitbrain's own accept lockstep.

@@ -24,8 +24,8 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
-    Beginning, ConsoleKind, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports,
-    ProgramNetwork, ReadinessProbe, ServerProgram, Spawner, Transport, WorkingDirectory,
+    Beginning, Host, Interruption, LineCapture, NodeFiles, NodeSpec, NodeStart, OptionRequirement, Ports,
+    ProgramNetwork, ReadinessProbe, ReadinessSigns, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
 use crate::fallbacks::HostFallbacks;
@@ -245,7 +245,7 @@ impl Processes {
         open_files::raise_limit_if_near();
         let folder = self.folder_of(name);
         // Clients are splitbrain's own, unless they have a network, in which they run commands of the user's.
-        let is_of_user = name.is_server() || matches!(program, ServerProgram::Networked(_));
+        let is_of_user = name.is_server() || program.networked().is_some();
         self.confinement.iter().filter(|_| is_of_user).try_for_each(|confinement| confinement.prepare(name))?;
         make_folder(&folder)?;
         let data = if name.is_server() {
@@ -260,8 +260,8 @@ impl Processes {
         } else {
             None
         };
-        if let (ServerProgram::Command(words, ..), Some(data)) = (program, &data) {
-            self.before_command(words);
+        if let (Some(spec), Some(data)) = (program.piped(), &data) {
+            self.before_command(&spec.words);
             let new = || Rc::new(NodeDirectories::new(name, data.clone(), &self.nodes, &self.user_files));
             self.plain_directories.entry(name).or_insert_with(new);
         }
@@ -360,7 +360,7 @@ impl Spawner for Processes {
         program: &ServerProgram,
         beginning: Beginning,
     ) -> Result<(), SystemError> {
-        if let ServerProgram::Networked(program) = program {
+        if let Some(program) = program.networked() {
             self.add_to_hosts(names, program)?;
             if self.runs_in_steps(program)? {
                 return Ok(());
@@ -373,7 +373,7 @@ impl Spawner for Processes {
         }
         // How an unknown program has to start is only known when the first node has begun. The names of Maelstrom are
         // an exception: its programs mostly run under a supervisor.
-        let is_unknown = matches!(program, ServerProgram::Command(words, ..) if self.timekeeping.get(words).is_none());
+        let is_unknown = program.spec().is_some_and(|spec| self.timekeeping.get(&spec.words).is_none());
         let has_other_names = names.iter().any(|name| name.kind != NodeKind::Node);
         if names.len() < 2 || is_unknown && has_other_names && names.iter().any(|name| name.is_server()) {
             return Ok(());
@@ -385,7 +385,7 @@ impl Spawner for Processes {
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
         let NodeStart { name, program, lines, beginning, disk, .. } = node;
-        if let ServerProgram::Networked(networked) = program {
+        if let Some(networked) = program.networked() {
             if self.runs_in_steps(networked)? {
                 self.add_to_hosts(&[name], networked)?;
                 let launcher = self.launcher(name, program, beginning, disk)?;
@@ -393,8 +393,11 @@ impl Spawner for Processes {
             }
             return self.spawn_networked(name, networked);
         }
-        if program.threads_of(name).is_some() && ![TimeMode::Auto, TimeMode::Virtual].contains(&self.timekeeping.mode) {
-            return Err(unusable_option("threads", "it needs the supervisor, which this value of `--time` rules out"));
+        if let Some(option) =
+            program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))
+            && ![TimeMode::Auto, TimeMode::Virtual].contains(&self.timekeeping.mode)
+        {
+            return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
         }
         let launcher = self.launcher(name, program, beginning, disk)?;
         starting::spawn(launcher, self.idle.as_ref(), self.prepared.remove(&name), lines)
@@ -404,13 +407,13 @@ impl Spawner for Processes {
 /// Programs with a network of their own.
 impl Processes {
     /// Lets all nodes find these, and what their program may use outside.
-    fn add_to_hosts(&mut self, names: &[NodeName], program: &NetworkedProgram) -> Result<(), SystemError> {
-        let is_localhost = program.network == ProgramNetwork::Localhost;
+    fn add_to_hosts(&mut self, names: &[NodeName], program: &NodeSpec) -> Result<(), SystemError> {
+        let is_localhost = program.network == Some(ProgramNetwork::Localhost);
         if is_localhost != self.hosts.is_localhost && !self.hosts.names.is_empty() {
             return Err(unusable_option(LOCALHOST, "either all programs with sockets in a run must have it, or none"));
         }
         self.hosts.is_localhost = is_localhost;
-        self.hosts.is_dual |= program.network == ProgramNetwork::Dual;
+        self.hosts.is_dual |= program.network == Some(ProgramNetwork::Dual);
         for &server in names.iter().filter(|name| name.is_server()) {
             let aliases = program.names.iter().map(|alias| self.hosts.fill_in(alias, server, Path::new("")));
             self.hosts.aliases.insert(server, aliases.collect());
@@ -418,7 +421,7 @@ impl Processes {
         self.hosts.add(names, &program.outside)
     }
 
-    fn spawn_networked(&mut self, name: NodeName, program: &NetworkedProgram) -> Result<Box<dyn Host>, SystemError> {
+    fn spawn_networked(&mut self, name: NodeName, program: &NodeSpec) -> Result<Box<dyn Host>, SystemError> {
         let started = match self.prepared_with_network.remove(&name) {
             Some(started) => started,
             None => {
@@ -432,7 +435,7 @@ impl Processes {
         let log = self.folder_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
         let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
-        let signs = program.signs_of(name)?;
+        let signs = ReadinessSigns::of(program, name)?;
         let hosts = self.hosts.path.clone();
         Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), (signs, log_start), hosts)))
     }
@@ -442,14 +445,15 @@ impl Processes {
     ///
     /// # Errors
     /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
-    fn runs_in_steps(&mut self, program: &NetworkedProgram) -> Result<bool, SystemError> {
+    fn runs_in_steps(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
         let mode = self.timekeeping.mode;
         let may_be = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
-        let option = option_that_hides_host(program);
+        let option = program.option_requiring(OptionRequirement::PrivateDirectories);
         if let Some(option) = option.filter(|_| self.confinement.is_some()) {
             return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
         }
-        let in_real_time = |why: &str| match option.or_else(|| option_for_supervisor(program)) {
+        let in_real_time = |why: &str| match option.or_else(|| program.option_requiring(OptionRequirement::Supervisor))
+        {
             Some(option) => Err(unusable_option(option, &format!("it needs virtual time, but {why}"))),
             None => Ok(false),
         };
@@ -485,7 +489,7 @@ impl Processes {
     fn spawn_in_steps(
         &mut self,
         launcher: &Launcher,
-        program: &NetworkedProgram,
+        program: &NodeSpec,
         lines: LineCapture,
     ) -> Result<Box<dyn Host>, SystemError> {
         let name = launcher.name;
@@ -508,9 +512,9 @@ impl Processes {
             "--commands".to_owned(),
             commands.display().to_string(),
         ];
-        place.extend(program.user.iter().flat_map(|user| ["--user".to_owned(), user.clone()]));
+        place.extend(program.options.user.iter().flat_map(|user| ["--user".to_owned(), user.clone()]));
         place.extend(self.prepare_project(name, program)?.into_iter().flat_map(|it| ["--project".to_owned(), it]));
-        let signs = program.signs_of(name)?;
+        let signs = ReadinessSigns::of(program, name)?;
         words.extend(program.words_of(name.kind).iter().map(fill_in));
         let has_terminal = program.has_terminal(name.kind);
         // Programs then neither move the cursor nor choose colors.
@@ -554,7 +558,10 @@ impl Processes {
         let folder = program.folder.path().filter(|_| !words.is_empty()).map(fill_in);
         let (shared, kept_tmp) =
             (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));
-        let (user, needed_by) = (program.user.clone().map(|name| NodeUser { name }), option_that_hides_host(program));
+        let (user, needed_by) = (
+            program.options.user.clone().map(|name| NodeUser { name }),
+            program.option_requiring(OptionRequirement::PrivateDirectories),
+        );
         let folders = (!self.refuses_folders || needed_by.is_some()).then(|| PrivateFolders {
             shared,
             nodes: self.absolute_nodes(),
@@ -573,7 +580,7 @@ impl Processes {
     }
 
     /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
-    fn prepare_project(&self, name: NodeName, program: &NetworkedProgram) -> Result<Option<String>, SystemError> {
+    fn prepare_project(&self, name: NodeName, program: &NodeSpec) -> Result<Option<String>, SystemError> {
         match program.folder {
             WorkingDirectory::Project => {
                 fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
@@ -617,7 +624,7 @@ impl Processes {
     }
 
     /// Starts a server, or a client in which commands can run.
-    fn start_networked(&self, name: NodeName, program: &NetworkedProgram) -> Result<StartedNode, SystemError> {
+    fn start_networked(&self, name: NodeName, program: &NodeSpec) -> Result<StartedNode, SystemError> {
         assert!(self.confinement.is_none(), "confined programs run in virtual time");
         // No supervisor reports what this program removes, so every path of its `run` line counts.
         let mut words = program.words.clone();
@@ -656,22 +663,6 @@ impl Processes {
         }
         StartedNode::start(name, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
-}
-
-/// Returns an option of the program that needs a supervisor and private folders.
-fn option_that_hides_host(program: &NetworkedProgram) -> Option<&'static str> {
-    let project = (program.folder == WorkingDirectory::Project).then_some("folder={project}");
-    program.user.as_ref().map(|_| "user").or(project)
-}
-
-/// Returns an option of the program that needs a supervisor, but no private directories.
-fn option_for_supervisor(program: &NetworkedProgram) -> Option<&'static str> {
-    let copy = matches!(program.folder, WorkingDirectory::Copy(_)).then_some("folder={copy}");
-    let terminal = (program.console == ConsoleKind::Terminal).then_some("console=terminal");
-    let localhost = (program.network == ProgramNetwork::Localhost).then_some(LOCALHOST);
-    let adapter = matches!(program.access, Some(Access::Adapter(_))).then_some("adapter");
-    let threads = program.threads.as_ref().map(|_| "threads");
-    localhost.or((!program.client.is_empty()).then_some("client")).or(terminal).or(copy).or(adapter).or(threads)
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {

@@ -22,7 +22,8 @@ use splitbrain_protocols::node::{self, NodeOutput, StepInput, StepOutput};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, ServerProgram, Spawner, take_step};
+use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, Spawner, take_step};
+use crate::cluster::node_spec::{NodeSpec, OptionRequirement, ServerProgram};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 use crate::cluster::run_error::RunError;
 
@@ -247,12 +248,15 @@ fn replay_run(
         let node = nodes.get_mut(&name).ok_or_else(|| unsound("the node was never started"))?;
         match what {
             SavedNodeEvent::Started { .. } => unreachable!("handled above"),
-            SavedNodeEvent::ThreadsPlanned(plan) => match &mut node.program {
-                Some(ServerProgram::Command(.., threads)) => *threads = Some(plan),
-                // A client without a program, in a run that cannot be replayed.
-                Some(ServerProgram::Protocol(_) | ServerProgram::Networked(_)) => {}
-                None => return Err(unsound("a node gets stalls after its first step")),
-            },
+            SavedNodeEvent::ThreadsPlanned(plan) => {
+                let program =
+                    node.program.as_mut().ok_or_else(|| unsound("a node gets stalls after its first step"))?;
+                // A client may have no program, in a run that cannot be replayed.
+                if let Some(spec) = program.spec_mut() {
+                    spec.options.threads = Some(plan);
+                    spec.requirements.push(("threads", OptionRequirement::Supervisor));
+                }
+            }
             SavedNodeEvent::StartedByHand(_)
             | SavedNodeEvent::Flushed(_)
             | SavedNodeEvent::Output(_)
@@ -308,7 +312,7 @@ fn replay_run(
 
 fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn Spawner) -> Option<ServerProgram> {
     match (protocol, run) {
-        (_, Some(words)) => Some(ServerProgram::Command(words, None, None)),
+        (_, Some(words)) => Some(ServerProgram::User(NodeSpec { words, ..NodeSpec::default() }.into())),
         (Some(name), None) => spawner.protocol_named(&name).map(ServerProgram::Protocol),
         // The node is a client. Clients do not depend on the protocol of the servers.
         (None, None) => Some(ServerProgram::Protocol(&PROTOCOLS[0])),
@@ -402,7 +406,7 @@ impl ReplayedNode {
 
     /// Returns whether the node's program was started and has never taken a step, as one with sockets in real time.
     fn takes_no_steps(&self) -> bool {
-        !self.has_run && matches!(self.program, Some(ServerProgram::Command(..)))
+        !self.has_run && matches!(self.program, Some(ServerProgram::User(_)))
     }
 
     fn step(&mut self, name: NodeName, event: u64, line: &str, outputs: &[&str]) -> Result<(), ReplayStop> {

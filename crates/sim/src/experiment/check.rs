@@ -35,16 +35,19 @@ pub fn parse_checked(
 #[must_use]
 pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec<Diagnostic> {
     // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
-    let any_type = statements.iter().any(|statement| statement.action.chooses_own_program());
+    let any_type = statements.iter().any(|statement| statement.action.node_spec().is_some());
     let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
     let mut mistakes = Vec::new();
     let (mut is_networked, mut tells_leader) = (false, false);
     let mut requests = RequestCheck::default();
     for statement in statements {
         mistakes.extend(check_arguments(statement));
-        if statement.action.chooses_own_program() {
-            is_networked = statement.action.chooses_network();
-            mistakes.extend(chosen.filter(|_| is_networked).map(|chosen| refuse_protocol(statement, chosen)));
+        let spec = statement.action.node_spec();
+        if let Some(spec) = &spec {
+            is_networked = spec.network.is_some();
+            if is_networked && let Some(chosen) = chosen {
+                mistakes.push(refuse_protocol(statement, chosen));
+            }
         }
         tells_leader |= statement.action.tells_leader();
         if is_networked && !tells_leader {
@@ -56,7 +59,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         let listed = statement.action.protocols();
         if !listed.is_empty() {
             protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
-        } else if statement.action.chooses_own_program() {
+        } else if spec.is_some() {
             mistakes.extend(check_own_program(statement, &protocols));
             // The user's own program may have a leader and any types of messages.
             protocols.clear();
@@ -107,18 +110,19 @@ pub fn seed_of(statements: &[Statement]) -> u64 {
 /// Returns the first command that makes servers run a user's own program.
 pub fn own_program(statements: &[Statement]) -> Option<&Statement> {
     let mut statements = statements.iter().flat_map(Statement::and_nested);
-    statements.find(|statement| statement.action.chooses_own_program())
+    statements.find(|statement| statement.action.node_spec().is_some())
 }
 
 /// Returns the first command that makes servers run a program that talks TCP or UDP.
 pub fn networked_program(statements: &[Statement]) -> Option<&Statement> {
     let mut statements = statements.iter().flat_map(Statement::and_nested);
-    statements.find(|statement| statement.action.chooses_network())
+    statements.find(|statement| statement.action.node_spec().is_some_and(|spec| spec.network.is_some()))
 }
 
 /// Returns the command lines that a script gives to clients.
-pub fn client_programs(statements: &[Statement]) -> impl Iterator<Item = &[String]> {
-    statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.client_program())
+pub fn client_programs(statements: &[Statement]) -> impl Iterator<Item = Vec<String>> {
+    let specs = statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.node_spec());
+    specs.map(|spec| spec.client).filter(|words| !words.is_empty())
 }
 
 /// Returns the names of the snapshots in a script, including those that a run may not reach.
@@ -168,7 +172,7 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
 
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
-    let running = statement.and_nested().find(|one| one.action.needs_network())?;
+    let running = statement.and_nested().find(|one| one.action.needs().network)?;
     let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
     let mistake = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
     Some(mistake.help(

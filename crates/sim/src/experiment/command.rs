@@ -3,6 +3,7 @@
 //! `arguments!` declares the type and its syntax. [`Command::info`] returns its names and help, and [`Command::run`]
 //! executes it. The other methods have defaults that fit most commands.
 
+use std::any::Any;
 use std::fmt;
 use std::rc::Rc;
 
@@ -11,9 +12,9 @@ use splitbrain_core::fault::StallCommand;
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
-use splitbrain_script::{CommandInfo, Consoles, Diagnostic, LinkSelector, SourceSpan, Target};
+use splitbrain_script::{CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
 
-use crate::cluster::{RequestKinds, RunError};
+use crate::cluster::{NodeSpec, RequestKinds, RunError};
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
 
 /// A parsed and checked script.
@@ -23,7 +24,7 @@ pub type Script = script::Script<Rc<dyn Command>>;
 pub type Statement = script::Statement<Rc<dyn Command>>;
 
 /// A command of a script, with its arguments.
-pub trait Command: fmt::Debug {
+pub trait Command: Any + fmt::Debug {
     /// Returns the names and the help of the command, and where in a script it is allowed.
     fn info() -> CommandInfo
     where
@@ -102,28 +103,13 @@ pub trait Command: fmt::Debug {
         None
     }
 
-    /// Returns whether servers that start after this command run a user's own program.
-    fn chooses_own_program(&self) -> bool {
-        false
-    }
-
-    /// Returns whether servers that start after this command run a program that talks TCP or UDP.
-    fn chooses_network(&self) -> bool {
-        false
-    }
-
-    /// Returns whether nodes that start after this command can have stalls.
-    fn stalls_threads(&self) -> bool {
-        false
+    /// Returns what the nodes run that start after this command, if the command changes that.
+    fn node_spec(&self) -> Option<NodeSpec> {
+        None
     }
 
     /// Returns the stall that the command causes.
     fn stall_command(&self) -> Option<StallCommand> {
-        None
-    }
-
-    /// Returns who reads lines such as `s1: TEXT` after this command, if it changes that.
-    fn consoles(&self) -> Option<Consoles> {
         None
     }
 
@@ -132,45 +118,14 @@ pub trait Command: fmt::Debug {
         false
     }
 
-    /// Returns the words of the program that clients run if they start after this command.
-    fn client_program(&self) -> Option<&[String]> {
-        None
-    }
-
-    /// Returns which requests reach the program that the command chooses, if it chooses one.
-    fn takes_requests(&self) -> Option<RequestKinds> {
-        None
-    }
-
     /// Returns whether the command tells the master how to find the leader of servers that do not report their role.
     fn tells_leader(&self) -> bool {
         false
     }
 
-    /// Returns whether the command needs nodes with a network of their own.
-    fn needs_network(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the command runs adapters at client nodes.
-    fn needs_client_nodes(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the master or one of its clients sends requests to servers, which must then speak the node
-    /// protocol.
-    fn asks_servers(&self) -> bool {
-        self.operation().is_some()
-    }
-
-    /// Returns the server that gets the requests, if the command names one.
-    fn addressed_server(&self) -> Option<NodeName> {
-        None
-    }
-
-    /// Returns what servers that do not speak the node protocol must take, if the command can work with them.
-    fn asks_by_requests(&self) -> Option<RequestKinds> {
-        None
+    /// Returns what the command needs of the nodes.
+    fn needs(&self) -> NodeNeeds {
+        if self.operation().is_some() { NodeNeeds::NODE_PROTOCOL } else { NodeNeeds::NONE }
     }
 
     /// Returns the words for which the command cannot be part of another, because it must be certain to run.
@@ -205,6 +160,26 @@ pub enum FaultMark {
     Begin,
     /// The end of that period.
     End,
+}
+
+/// What a command needs of the nodes. Scripts are checked against this before they run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeNeeds {
+    /// Whether nodes must have a network of their own.
+    pub network: bool,
+    /// The requests that servers must take.
+    pub requests: RequestKinds,
+    /// The server that gets requests, if the command names one.
+    pub server: Option<NodeName>,
+    /// Whether client nodes must run adapters.
+    pub client_adapters: bool,
+}
+
+impl NodeNeeds {
+    pub(super) const NONE: Self =
+        Self { network: false, requests: RequestKinds::Nothing, server: None, client_adapters: false };
+    pub(super) const NETWORK: Self = Self { network: true, ..Self::NONE };
+    pub(super) const NODE_PROTOCOL: Self = Self { requests: RequestKinds::NodeProtocol, ..Self::NONE };
 }
 
 /// A request that a line at a console makes to a server or client started by hand.

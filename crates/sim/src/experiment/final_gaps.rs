@@ -6,7 +6,7 @@ use std::fs;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::assertion::{ASSERTION_VARIABLES, ASSERTIONS_FILE};
 
-use crate::cluster::{RunError, ServerProgram};
+use crate::cluster::RunError;
 use crate::experiment::state::Experiment;
 
 /// The largest file that is searched for signs of assertions. Runs in virtual time are many and short, so they search
@@ -30,10 +30,8 @@ fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
     let cluster = &experiment.cluster;
     let mut files = BTreeSet::new();
     for server in experiment.servers.iter().filter(|server| !cluster.is_supervised(**server)) {
-        match cluster.program_of(*server) {
-            Some(ServerProgram::Command(words, ..)) => files.extend(words),
-            Some(ServerProgram::Networked(program)) => files.extend(&program.words),
-            Some(ServerProgram::Protocol(_)) | None => {}
+        if let Some(spec) = cluster.spec_of(*server) {
+            files.extend(&spec.words);
         }
     }
     let limit = if cluster.goes_by_wall_clock() { MAX_SEARCHED_BYTES_IN_REAL_TIME } else { MAX_SEARCHED_BYTES };

@@ -43,8 +43,10 @@ pub use check::{
     check, client_programs, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of,
     snapshot_names,
 };
-pub use command::{Command, ConsoleRequest, FaultMark, Script, ShownState, Statement};
+pub use command::{Command, ConsoleRequest, FaultMark, NodeNeeds, Script, ShownState, Statement};
 pub use commands::TABLE;
+pub use commands::run::set_threads;
+pub use commands::stalls::ThreadMode;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};

@@ -38,7 +38,9 @@ impl RequestCheck {
     pub fn note(&mut self, statement: &Statement) {
         let mut joined = Settings::new(None, None);
         for one in statement.and_nested() {
-            self.next = one.action.takes_requests().unwrap_or(self.next);
+            if let Some(spec) = one.action.node_spec() {
+                self.next = spec.request_kinds();
+            }
             one.action.prepare(&mut joined);
         }
         for server in joined.members {
@@ -67,28 +69,29 @@ impl RequestCheck {
 
     /// Refuses a built-in client for a server that would never answer it.
     fn check_join(&self, statement: &Statement) -> Option<Diagnostic> {
-        let (client, server) = (statement.action.joins()?, statement.action.addressed_server()?);
+        let (client, server) = (statement.action.joins()?, statement.action.needs().server?);
         let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
         (is_built_in && self.servers.get(&server) == Some(&RequestKinds::Nothing))
             .then(|| refuse_server(statement, server))
     }
 
     fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {
-        let action = &statement.action;
-        if !action.asks_servers() {
-            return None;
+        let needs = statement.action.needs();
+        match needs.requests {
+            RequestKinds::Nothing => return None,
+            RequestKinds::NodeProtocol => return self.check_node_protocol(statement),
+            RequestKinds::KeyValue | RequestKinds::Any => {}
         }
-        let Some(asked) = action.asks_by_requests() else { return self.check_node_protocol(statement) };
         let best = self.best_of_servers();
-        if best < asked && !(action.needs_client_nodes() && self.has_client_adapters()) {
+        if best < needs.requests && !(needs.client_adapters && self.has_client_adapters()) {
             return Some(refuse_command(statement, best));
         }
-        if let Some(server) = action.addressed_server()
-            && self.servers.get(&server).is_some_and(|kinds| *kinds < asked)
+        if let Some(server) = needs.server
+            && self.servers.get(&server).is_some_and(|kinds| *kinds < needs.requests)
         {
             return Some(refuse_server(statement, server));
         }
-        if action.needs_client_nodes() { self.check_client_nodes(statement) } else { None }
+        if needs.client_adapters { self.check_client_nodes(statement) } else { None }
     }
 
     fn best_of_servers(&self) -> RequestKinds {
@@ -132,17 +135,17 @@ fn refuse_server(statement: &Statement, server: NodeName) -> Diagnostic {
 
 /// Returns the error for a command that needs more than the `offered` requests.
 fn refuse_command(statement: &Statement, offered: RequestKinds) -> Diagnostic {
-    let help = match statement.action.asks_by_requests() {
-        Some(RequestKinds::Any) => "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`",
-        Some(_) => {
+    let help = match statement.action.needs().requests {
+        RequestKinds::Any => "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`",
+        RequestKinds::KeyValue => {
             "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` \
              and `write=`; see `master help manual any-program`"
         }
-        None if offered > RequestKinds::Nothing => {
+        RequestKinds::NodeProtocol if offered > RequestKinds::Nothing => {
             "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
              exec c1 \"COMMAND\""
         }
-        None => {
+        RequestKinds::NodeProtocol | RequestKinds::Nothing => {
             "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` \
              explains how to check the client's output\nif the client reads commands, add `client=\"COMMAND\"` to the \
              `run` line"

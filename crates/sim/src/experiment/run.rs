@@ -253,7 +253,7 @@ impl Runner {
         error.or_else(|| match self.experiment.settings.server_program {
             ServerProgram::Protocol(_) => check_command(statement, &self.experiment.settings.protocols),
             // The roles and message types of a user's own program are unknown.
-            ServerProgram::Command(..) | ServerProgram::Networked(_) => None,
+            ServerProgram::User(_) => None,
         })
     }
 
@@ -571,7 +571,7 @@ impl Runner {
     /// has damaged too many disks for any promise. Servers that talk TCP promise nothing, and other clients write there.
     fn unjudged_promise(&self) -> Option<Consistency> {
         let experiment = &self.experiment;
-        if matches!(experiment.settings.server_program, ServerProgram::Networked(_)) {
+        if experiment.settings.server_program.networked().is_some() {
             return None;
         }
         (!experiment.reports.has_judged_answers && !experiment.has_lost_disks()).then(|| experiment.consistency())
@@ -588,7 +588,7 @@ impl Runner {
     pub fn expect_disk_faults(&mut self, may_fail_reads: bool) {
         let settings = &mut self.experiment.settings;
         (settings.wants_disks, self.experiment.cluster.may_have_disks) = (true, true);
-        settings.disk_plan.may_fail_reads |= may_fail_reads;
+        settings.may_fail_reads |= may_fail_reads;
     }
 
     /// Returns the faults that are in force on links.

@@ -70,6 +70,8 @@ pub struct Experiment {
     pub reports: Reports,
     pub gaps: GapLog,
     pub hints: Hints,
+    /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
+    pub checks_disk_option: bool,
     has_begun: bool,
 }
 
@@ -124,6 +126,7 @@ impl Experiment {
             reports: Reports::default(),
             gaps: GapLog::default(),
             hints: Hints::default(),
+            checks_disk_option: false,
             has_begun: false,
         }
     }
@@ -169,7 +172,7 @@ impl Experiment {
 
     /// Returns whether a server takes these requests. A member that has not started yet may.
     pub fn takes(&self, server: NodeName, kinds: RequestKinds) -> bool {
-        self.cluster.program_of(server).is_none_or(|program| program.request_kinds() >= kinds)
+        self.cluster.spec_of(server).is_none_or(|spec| spec.request_kinds() >= kinds)
     }
 
     /// Returns the consistency model of servers that start from now on.
@@ -209,12 +212,8 @@ impl Experiment {
     pub fn start(&mut self, node: NodeName) -> Result<(), RunError> {
         self.learn_agreement()?;
         let program = self.settings.server_program.clone();
-        self.settings.disk_models.insert(node, self.settings.disk_plan.model);
         self.start_with(node, &program)?;
-        if node.is_server()
-            && !self.cluster.has_program_disk(node)
-            && std::mem::take(&mut self.settings.has_chosen_disk_model)
-        {
+        if node.is_server() && !self.cluster.has_program_disk(node) && std::mem::take(&mut self.checks_disk_option) {
             self.warn(&RunWarning::DiskModelIgnored(node))?;
         }
         self.learn_agreement()
@@ -241,20 +240,16 @@ impl Experiment {
             };
         }
         let mut config = StartConfig { timeouts, ..self.start_config() };
-        if let (Some(plan), Some(model)) = (&mut config.disk, self.settings.disk_models.get(&node)) {
-            plan.model = *model;
-        }
-        if let ServerProgram::Command(_, Some(agreement), _) = program {
-            config.members = self.members_under(*agreement);
+        if let Some(agreement) = program.spec().and_then(|spec| spec.agreement) {
+            config.members = self.members_under(agreement);
         }
         let was_virtual = !self.cluster.goes_by_wall_clock();
         let started = self.cluster.start(node, program, &config);
         // A fallback may explain why the start has failed.
         self.report_gaps(self.cluster.host_fallbacks())?;
         started?;
-        let is_networked = matches!(program, ServerProgram::Networked(_));
-        // A program with a network of its own never runs in virtual time, so the user expects no other clock there.
-        if was_virtual && !is_networked && self.cluster.goes_by_wall_clock() {
+        // For a program with a network, real time was either chosen or reported as a fallback above.
+        if was_virtual && program.networked().is_none() && self.cluster.goes_by_wall_clock() {
             self.warn(&RunWarning::SwitchToRealTime(node))?;
         }
         self.warn_of_ignored_date(node)
@@ -270,16 +265,20 @@ impl Experiment {
     /// Returns the configuration that a server gets when it starts.
     pub fn start_config(&self) -> StartConfig {
         let timeouts = Timeouts::for_delay(self.settings.largest_delay());
-        let disk = self.settings.wants_disks.then_some(self.settings.disk_plan);
-        StartConfig { members: self.members(), timeouts, protocol_options: self.settings.protocol_options, disk }
+        let Settings { protocol_options, may_fail_reads, .. } = self.settings;
+        StartConfig { members: self.members(), timeouts, protocol_options, may_fail_reads }
     }
 
     /// Notes the consistency model of a user's servers as soon as one has reported it in `init_ok`. Under consensus the
     /// membership is fixed, so the servers that are alive then get the complete list of members. Until then they knew
     /// only the servers that had joined.
     fn learn_agreement(&mut self) -> Result<(), RunError> {
-        let ServerProgram::Command(_, agreement @ None, _) = &mut self.settings.server_program else { return Ok(()) };
-        *agreement = self.cluster.agreement();
+        if !self.settings.server_program.has_unknown_agreement() {
+            return Ok(());
+        }
+        if let Some(spec) = self.settings.server_program.spec_mut() {
+            spec.agreement = self.cluster.agreement();
+        }
         let servers = self.members();
         if servers == self.servers() {
             return Ok(());

@@ -11,10 +11,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use splitbrain_core::base::{SystemError, Time, limits};
+use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 
 use crate::cluster::console::decoder::TerminalDecoder;
-use crate::cluster::hosts::ConsoleKind;
 
 /// Of more new output than this, only the end is read. It is more than checks can see, so they notice the gap.
 const MAX_READ_BYTES: u64 = 16 * limits::CONSOLE_BYTES as u64;

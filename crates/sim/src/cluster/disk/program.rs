@@ -8,15 +8,6 @@ use splitbrain_core::wording::DiskExitCause;
 
 use crate::cluster::disk::{FaultSource, NodeDisk};
 
-/// What a run asks of the disks of its supervised programs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DiskPlan {
-    /// What survives a power loss.
-    pub model: DiskModel,
-    /// Whether a command may make reads fail.
-    pub may_fail_reads: bool,
-}
-
 /// What outlives a supervisor.
 #[derive(Debug, Default)]
 pub struct ProgramDisk {
@@ -35,9 +26,12 @@ pub struct ProgramDisk {
 impl NodeDisk {
     /// Returns what a supervisor needs to start. Unsynced changes keep the model under which they were made.
     #[must_use]
-    pub fn setup_for(&self, DiskPlan { model, may_fail_reads }: DiskPlan, crash_at: Option<u64>) -> DiskSetup {
+    pub fn setup_for(&self, model: DiskModel, may_fail_reads: bool, crash_at: Option<u64>) -> DiskSetup {
         let ProgramDisk { calls, has_saved_log, setup, .. } = &self.program;
-        let model = setup.as_ref().filter(|_| *has_saved_log).map_or(model, |setup| setup.model);
+        let model = match setup {
+            Some(setup) if *has_saved_log => setup.model,
+            Some(_) | None => model,
+        };
         DiskSetup {
             model,
             may_fail_reads,

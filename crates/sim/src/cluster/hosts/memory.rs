@@ -13,7 +13,8 @@ use splitbrain_protocols::node::log::MemoryFolder;
 use splitbrain_protocols::node::{self, DEFAULT_CLUSTER, StepInput, StepOutput, SteppedNode, Storage};
 
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::{Host, LineCapture, NetworkedProgram, NodeStart, ServerProgram, Spawner};
+use crate::cluster::hosts::{Host, LineCapture, NodeStart, Spawner};
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 
 /// Starts nodes in the master's memory.
@@ -44,12 +45,10 @@ fn in_memory_program(is_server: bool, program: &ServerProgram) -> Result<Program
     match (is_server, program) {
         (false, program) => Ok(node::client(program.consistency())),
         (true, ServerProgram::Protocol(protocol)) => Ok(node::server(protocol)),
-        (true, ServerProgram::Command(words, ..) | ServerProgram::Networked(NetworkedProgram { words, .. })) => {
-            Err(SystemError {
-                attempt: format!("run `{}` in memory", words.join(" ")),
-                source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
-            })
-        }
+        (true, ServerProgram::User(spec)) => Err(SystemError {
+            attempt: format!("run `{}` in memory", spec.words.join(" ")),
+            source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
+        }),
     }
 }
 

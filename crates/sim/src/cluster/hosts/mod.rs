@@ -22,8 +22,8 @@ pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ConsoleKind, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
-    ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, WorkingDirectory, how_it_died,
+    CommandResult, ErrorStream, ExitSlot, NetworkDevice, NodeCommand, Ports, ProgramEnd, ReadinessProbe,
+    ReadinessSigns, SteppedNetwork, how_it_died,
 };
 pub use placeholders::{Servers, fill_in_with_network};
 pub use splitbrain_core::base::placeholders::fill_in;
@@ -34,19 +34,17 @@ use std::any::Any;
 use std::path::Path;
 
 use nix::poll::PollFd;
-use splitbrain_core::base::{Incarnation, NodeDate, NodeKind, NodeName, SystemError, Time};
-use splitbrain_core::fault::ThreadPlan;
+use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::gateway::Access;
-use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder, DiskSetup};
 use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
-use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_protocols::{Consistency, Protocol};
 
 use crate::cluster::disk::NodeFiles;
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::{ProtocolError, Transport};
 
 /// A node from its start to its end. `kill`, `close` and `wait` do nothing by default, because a node in memory ends
@@ -286,125 +284,6 @@ pub enum ProgramOutput {
     Message(NodeOutput),
     /// The end of a program whose machine lives on.
     Ended(ProgramEnd),
-}
-
-/// What servers run.
-#[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "a run has one for each server")]
-pub enum ServerProgram {
-    /// One of the protocols that come with splitbrain.
-    Protocol(&'static Protocol),
-    /// A user's program: its command line, how its servers agree if that is known, and its stalls if it may have any.
-    Command(Vec<String>, Option<Consistency>, Option<ThreadPlan>),
-    /// A program that talks TCP or UDP. Its clients have networks too, and run commands.
-    Networked(NetworkedProgram),
-}
-
-/// The requests that reach a program. Each kind includes the earlier ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequestKinds {
-    /// None: the program uses TCP or UDP, and nothing translates requests for it.
-    Nothing,
-    /// Those of a key-value store, through a gateway or commands at the server.
-    KeyValue,
-    /// Those of all workloads, through an adapter at the server or at a client node.
-    Any,
-    /// Also the master's own: the program reads JSON messages itself.
-    NodeProtocol,
-}
-
-impl RequestKinds {
-    /// Returns the requests that reach a program with a network.
-    #[must_use]
-    pub fn through(access: Option<&Access>) -> Self {
-        match access {
-            None => Self::Nothing,
-            Some(Access::Gateway(..) | Access::Commands(_)) => Self::KeyValue,
-            Some(Access::Adapter(_)) => Self::Any,
-        }
-    }
-}
-
-impl ServerProgram {
-    /// Returns the requests that reach its servers.
-    #[must_use]
-    pub fn request_kinds(&self) -> RequestKinds {
-        match self {
-            Self::Protocol(_) | Self::Command(..) => RequestKinds::NodeProtocol,
-            Self::Networked(program) => RequestKinds::through(program.access.as_ref()),
-        }
-    }
-
-    /// Returns how the servers agree. Servers that have not said so count as eventually consistent.
-    #[must_use]
-    pub fn consistency(&self) -> Consistency {
-        match self {
-            Self::Protocol(protocol) => protocol.consistency,
-            Self::Command(_, consistency, _) => consistency.unwrap_or(Consistency::Eventual),
-            Self::Networked(_) => Consistency::Eventual,
-        }
-    }
-
-    /// Returns whether commands of the user's carry out the requests of workloads. These know no compare-and-set.
-    #[must_use]
-    pub fn is_asked_by_commands(&self) -> bool {
-        matches!(self, Self::Networked(NetworkedProgram { access: Some(Access::Commands(_)), .. }))
-    }
-
-    /// Returns whether adapters perform the requests of workloads.
-    #[must_use]
-    pub fn has_adapter(&self) -> bool {
-        matches!(self, Self::Networked(NetworkedProgram { access: Some(Access::Adapter(_)), .. }))
-    }
-
-    /// Returns the stalls of a node, if the script has the option `threads` and the node can run a user's program.
-    #[must_use]
-    pub fn threads_of(&self, node: NodeName) -> Option<ThreadPlan> {
-        let plan = match self {
-            Self::Command(.., plan) => plan.as_ref().filter(|_| node.is_server()),
-            Self::Networked(program) => program.threads.as_ref(),
-            Self::Protocol(_) => None,
-        };
-        plan.map(|plan| plan.of_node(node))
-    }
-
-    /// Returns the stalls of all nodes, if the script has the option `threads`.
-    pub fn threads_mut(&mut self) -> Option<&mut ThreadPlan> {
-        match self {
-            Self::Command(.., threads) | Self::Networked(NetworkedProgram { threads, .. }) => threads.as_mut(),
-            Self::Protocol(_) => None,
-        }
-    }
-
-    /// Returns whether its nodes share one machine: `network=localhost`.
-    #[must_use]
-    pub fn is_on_localhost(&self) -> bool {
-        matches!(self, Self::Networked(NetworkedProgram { network: ProgramNetwork::Localhost, .. }))
-    }
-
-    /// Returns what a node of this kind runs in a cluster whose servers run this.
-    pub(super) fn as_run_by(&self, kind: NodeKind) -> NodeProgram<'_> {
-        match self {
-            Self::Networked(program) if !program.words_of(kind).is_empty() => {
-                NodeProgram::Command(program.words_of(kind))
-            }
-            _ if !kind.is_server() => NodeProgram::Session(self.protocol_of_clients()),
-            Self::Protocol(protocol) => NodeProgram::Protocol(protocol.name),
-            Self::Command(words, ..) | Self::Networked(NetworkedProgram { words, .. }) => NodeProgram::Command(words),
-        }
-    }
-
-    /// Returns the name of a protocol whose client sessions suit these servers, if they agree by consensus.
-    pub fn protocol_of_clients(&self) -> Option<&'static str> {
-        match self {
-            _ if self.consistency() == Consistency::Eventual => None,
-            Self::Protocol(protocol) => Some(protocol.name),
-            Self::Command(..) | Self::Networked(_) => PROTOCOLS
-                .iter()
-                .find(|protocol| protocol.consistency == self.consistency())
-                .map(|protocol| protocol.name),
-        }
-    }
 }
 
 /// Starts nodes.

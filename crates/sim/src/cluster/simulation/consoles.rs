@@ -5,10 +5,10 @@
 use serde_json::json;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::trace::{Event, NodeEvent};
 
 use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
-use crate::cluster::hosts::{ConsoleKind, ServerProgram};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 
@@ -97,11 +97,9 @@ impl SimulatedCluster {
     /// Gives a node the console of the program that it has just spawned, if that has one.
     pub(super) fn open_console(&mut self, name: NodeName) {
         let now = self.now;
+        let spec = self.spec_of(name).filter(|spec| !spec.words_of(name.kind).is_empty());
+        let kind = spec.map(|spec| spec.options.console);
         let node = self.node(name);
-        let kind = match &node.program {
-            Some(ServerProgram::Networked(program)) if !program.words_of(name.kind).is_empty() => Some(program.console),
-            _ => None,
-        };
         let log = node.host.as_mut().and_then(|host| {
             let start = host.readiness_probe()?.log_start;
             Some((host.process()?.log().to_owned(), start))

@@ -5,7 +5,8 @@ use splitbrain_core::ledger::{BlockRecord, EntryRecord, RequestRecord};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
 
-use crate::cluster::hosts::{Host, ServerProgram};
+use crate::cluster::hosts::Host;
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;

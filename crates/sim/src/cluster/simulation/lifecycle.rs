@@ -13,10 +13,11 @@ use splitbrain_protocols::node::StepInput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::cluster::crash::PendingCrash;
-use crate::cluster::disk::{DiskAfterCrash, DiskError, DiskPlan, NodeDisk, NodeState};
+use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
 use crate::cluster::hosts::{
-    Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe, ServerProgram,
+    Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe,
 };
+use crate::cluster::node_spec::{NodeSpec, ServerProgram};
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode, unused_pause};
@@ -32,8 +33,8 @@ pub struct StartConfig {
     pub timeouts: Timeouts,
     /// The options of the protocol that the command `cluster` has set.
     pub protocol_options: ProtocolOptions,
-    /// What the disk of a supervised server must be able to do. `None` if the run cannot use it.
-    pub disk: Option<DiskPlan>,
+    /// Whether a command may make the reads of a supervised server fail.
+    pub may_fail_reads: bool,
 }
 
 /// Starting nodes.
@@ -111,6 +112,12 @@ impl SimulatedCluster {
         self.nodes.get(name).and_then(|node| node.program.as_ref())
     }
 
+    /// Returns the `run` line under which a node has last started, if there is one.
+    #[must_use]
+    pub fn spec_of(&self, name: NodeName) -> Option<&NodeSpec> {
+        self.program_of(name)?.spec_of(name)
+    }
+
     /// Starts a node, for the first time or again. A node that has outlived its program begins anew. The node may be dead
     /// when this returns, because a fault may end it in its first step.
     ///
@@ -147,9 +154,11 @@ impl SimulatedCluster {
         self.members.extend(&config.members);
         let (now, date) = (node.clock.reading(self.now), node.clock.date());
         let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
-        let is_of_user = name.is_server() && !matches!(program, ServerProgram::Protocol(_));
-        let disk =
-            config.disk.filter(|_| is_of_user).map(|plan| node.disk.setup_for(plan, self.crash_call(name, &node)));
+        let model = match program.spec() {
+            Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
+            Some(_) | None => None,
+        };
+        let disk = model.map(|model| node.disk.setup_for(model, config.may_fail_reads, self.crash_call(name, &node)));
         let host = self.spawner.spawn(NodeStart {
             name,
             program,
@@ -159,7 +168,7 @@ impl SimulatedCluster {
             disk: disk.as_ref(),
         });
         node.host = Some(host.map_err(|error| self.start_failure(error))?);
-        if config.disk.zip(disk.as_ref()).is_some_and(|(plan, setup)| plan.model != setup.model) {
+        if model != disk.as_ref().map(|setup| setup.model) {
             let message = format!(
                 "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
             );
@@ -174,7 +183,7 @@ impl SimulatedCluster {
             self.ports.join(name);
         }
         self.open_console(name);
-        if name.is_server() && matches!(program, ServerProgram::Command(..)) {
+        if name.is_server() && program.piped().is_some() {
             self.conduct.watch(name);
         }
         // Revisions differ only under consensus, and a user's program must not see them.

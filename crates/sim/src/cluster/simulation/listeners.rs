@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::NodeName;
 
-use crate::cluster::hosts::{HostedProcess, ServerProgram};
+use crate::cluster::hosts::HostedProcess;
 use crate::cluster::protocol_error::{ProtocolError, Transport};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::SimulatedNode;
@@ -30,10 +30,7 @@ impl SimulatedCluster {
     /// Returns a node that may have taken the port of this one: it runs the same command, and listens without having
     /// answered `init`.
     fn rival_of(&self, name: NodeName) -> Option<(NodeName, Transport)> {
-        let command_of = |node| match self.program_of(node)? {
-            ServerProgram::Command(words, ..) => Some(words),
-            ServerProgram::Protocol(_) | ServerProgram::Networked(_) => None,
-        };
+        let command_of = |node| Some(&self.program_of(node)?.piped()?.words);
         let mut rivals = self.unready_nodes().into_iter().filter(|other| command_of(*other) == command_of(name));
         rivals.find_map(|other| Some((other, self.listener(other)?))).or_else(|| self.spawner.prepared_listener())
     }

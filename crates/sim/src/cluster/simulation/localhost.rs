@@ -9,7 +9,7 @@ use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Death, MessageEnd, MessageName, packet_body};
 use splitbrain_core::wire::ports::LastPacket;
 
-use crate::cluster::hosts::ServerProgram;
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::queue::MessageDue;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;

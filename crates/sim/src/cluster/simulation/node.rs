@@ -17,7 +17,8 @@ use crate::cluster::clock::NodeClock;
 use crate::cluster::console::NodeConsole;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
-use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, SteppedNetwork, WallClockProgram};
+use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, SteppedNetwork, WallClockProgram};
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::queue::EventKey;
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.

@@ -8,7 +8,8 @@ use splitbrain_core::wire::disk::DiskSpace;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 
-use crate::cluster::hosts::{InMemory, LineCapture, NodeStart, ServerProgram, Spawner as _};
+use crate::cluster::hosts::{InMemory, LineCapture, NodeStart, Spawner as _};
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::lifecycle::StartConfig;
 use crate::cluster::simulation::state::SimulatedCluster;

@@ -13,7 +13,8 @@ use splitbrain_protocols::PROTOCOLS;
 use splitbrain_protocols::node::log::MemoryFolder;
 
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::{Host, Interruption, MemoryHost, NodeStart, ServerProgram, Spawner};
+use crate::cluster::hosts::{Host, Interruption, MemoryHost, NodeStart, Spawner};
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::simulation::{ClusterSettings, SimulatedCluster, StartConfig};
 
 /// A machine that accepts every input, sends no messages, and sets two timers when it starts.
@@ -71,7 +72,12 @@ pub(super) fn steps_and_waits(trace: &str) -> Vec<String> {
 
 pub(super) fn start(cluster: &mut SimulatedCluster, node: NodeName) {
     let timeouts = Timeouts { retry: Span::milliseconds(300), election: Span::milliseconds(300) };
-    let terms = StartConfig { members: vec![node], timeouts, protocol_options: ProtocolOptions::default(), disk: None };
+    let terms = StartConfig {
+        members: vec![node],
+        timeouts,
+        protocol_options: ProtocolOptions::default(),
+        may_fail_reads: false,
+    };
     cluster.start(node, &ServerProgram::Protocol(&PROTOCOLS[0]), &terms).unwrap();
 }
 

@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::fault::MessageFilter;
 use splitbrain_core::gap::{Gap, GapKind};
 
-use crate::cluster::hosts::ServerProgram;
+use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::simulation::link_usage::Exemption;
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::network::{FaultId, LinkEnds, is_between_clients};
@@ -28,7 +28,7 @@ impl SimulatedCluster {
     /// Returns whether a node uses TCP or UDP, or did so before it died.
     #[must_use]
     pub fn is_host(&self, name: NodeName) -> bool {
-        matches!(self.program_of(name), Some(ServerProgram::Networked(_)))
+        self.program_of(name).and_then(ServerProgram::networked).is_some()
     }
 
     /// Returns whether a link can have any fault. One to a service can only if servers are named as in Maelstrom.

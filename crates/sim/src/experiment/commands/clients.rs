@@ -7,7 +7,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, ConsoleRequest, Statement};
+use crate::experiment::command::{Command, ConsoleRequest, NodeNeeds, Statement};
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -61,8 +61,8 @@ impl Command for JoinClient {
         settings.clients.insert(self.client);
     }
 
-    fn addressed_server(&self) -> Option<NodeName> {
-        Some(self.server)
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds { server: Some(self.server), ..NodeNeeds::NONE }
     }
 
     fn joins(&self) -> Option<NodeName> {

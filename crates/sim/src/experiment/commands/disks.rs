@@ -109,7 +109,7 @@ impl Command for Disk {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks |= self.fault != DiskFault::Wipe;
-        settings.disk_plan.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
+        settings.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
         if let DiskFault::Slow { by } = self.fault {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);
         }

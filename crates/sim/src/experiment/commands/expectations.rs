@@ -17,7 +17,7 @@ use splitbrain_script::{
 
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, check_output};
 use crate::experiment::commands::operations::{
     await_answer, await_answer_until, misquoted_word, submit, value_in_words,
@@ -39,16 +39,14 @@ arguments! {
 }
 
 impl Command for Expect {
-    fn asks_servers(&self) -> bool {
+    fn needs(&self) -> NodeNeeds {
         match self.that.claim {
-            Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => true,
-            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => false,
-            Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => false,
+            Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => {
+                NodeNeeds::NODE_PROTOCOL
+            }
+            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => NodeNeeds::NONE,
+            Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
         }
-    }
-
-    fn needs_network(&self) -> bool {
-        matches!(self.that.claim, Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_))
     }
 
     fn may_precede_expected_exit(&self) -> bool {

@@ -21,6 +21,7 @@ mod partitions;
 mod pauses;
 pub(super) mod programs;
 mod resets;
+pub(super) mod run;
 mod servers;
 mod services;
 mod settings;

@@ -10,7 +10,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::execution::advance;
 use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
@@ -26,8 +26,8 @@ arguments! {
 }
 
 impl Command for Exec {
-    fn needs_network(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NETWORK
     }
 
     fn info() -> CommandInfo {
@@ -197,8 +197,8 @@ impl Command for FindLeader {
         misspelt(&self.command, place)
     }
 
-    fn needs_network(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NETWORK
     }
 
     fn tells_leader(&self) -> bool {

@@ -4,7 +4,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{BothWays, CommandInfo, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 
@@ -14,8 +14,8 @@ arguments! {
 }
 
 impl Command for ResetConnections {
-    fn needs_network(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NETWORK
     }
 
     fn info() -> CommandInfo {

@@ -24,7 +24,7 @@ use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Programs, arguments};
 
-use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
+use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::inspection::{
     Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries,
@@ -114,7 +114,7 @@ impl Command for Snapshot {
 /// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
 /// would show their state otherwise.
 fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
-    let could_show = |server: &NodeName| !matches!(cluster.program_of(*server), Some(ServerProgram::Networked(_)));
+    let could_show = |server: &NodeName| !cluster.is_host(*server);
     if text.absent.keys().any(could_show) && text.lines.is_empty() {
         return None;
     }

@@ -18,7 +18,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, run_triggered_commands, settle, wait};
 use crate::experiment::state::Experiment;
 
@@ -28,8 +28,8 @@ arguments! {
 }
 
 impl Command for Stabilize {
-    fn asks_servers(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NODE_PROTOCOL
     }
 
     fn info() -> CommandInfo {

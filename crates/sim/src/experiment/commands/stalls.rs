@@ -16,7 +16,9 @@ use crate::experiment::state::{Experiment, Settings};
 /// The values of the option `threads`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThreadMode {
+    /// The seed chooses stalls, in addition to those of `stall` commands.
     Random,
+    /// Only `stall` commands cause stalls.
     Scripted,
 }
 
@@ -24,11 +26,18 @@ impl Choices for ThreadMode {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("random", Self::Random), Choice::word("scripted", Self::Scripted)]
+        [Self::Random, Self::Scripted].map(|mode| Choice::word(mode.word(), mode)).into()
     }
 }
 
 impl ThreadMode {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Random => "random",
+            Self::Scripted => "scripted",
+        }
+    }
+
     pub(super) fn plan(self) -> ThreadPlan {
         ThreadPlan { is_random: self == Self::Random, commands: Vec::new() }
     }
@@ -85,14 +94,14 @@ impl Command for StallThread {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let command = self.stall_command().expect("the arguments have been checked");
         let has_joined = experiment.cluster.node_names().contains(&command.node);
-        match experiment.settings.server_program.threads_mut().filter(|_| !has_joined) {
-            Some(plan) => {
+        match experiment.settings.server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
+            Some(plan) if !has_joined => {
                 plan.commands.push(command.clone());
                 experiment.cluster.stalls.pending.insert(command, statement.place.line);
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.
-            None => experiment
+            Some(_) | None => experiment
                 .report_gap(Gap::warning(GapKind::NoEffect, format!("`stall` has no effect here; {WHERE_TO_PUT}"))),
         }
     }
@@ -143,11 +152,11 @@ pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
         statement.action.prepare(&mut joined);
         let has_joined = |node: &NodeName| joined.members.contains(node) || joined.clients.contains(node);
         waiting.retain(|(node, _)| !has_joined(node));
-        if statement.action.chooses_own_program() {
+        if let Some(spec) = statement.action.node_spec() {
             if let Some((node, place)) = waiting.first() {
                 return error(format!("another `run` follows before {node} starts"), *place);
             }
-            (has_plan, has_client_hosts) = (statement.action.stalls_threads(), statement.action.chooses_network());
+            (has_plan, has_client_hosts) = (spec.options.threads.is_some(), spec.network.is_some());
         }
         let Some(command) = statement.action.stall_command() else { continue };
         let (node, is_new) = (command.node, commands.insert(command));

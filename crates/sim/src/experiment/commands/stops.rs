@@ -6,7 +6,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Programs, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
@@ -38,8 +38,8 @@ impl Choices for EndingSignal {
 }
 
 impl Command for Stop {
-    fn needs_network(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NETWORK
     }
 
     fn info() -> CommandInfo {

@@ -3,11 +3,11 @@
 use std::rc::Rc;
 use std::sync::LazyLock;
 
-use splitbrain_script::{Arguments, CommandInfo, Consoles, Entry, LineReader, LineTyping, Table, Topic};
+use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
 use super::{
     clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
-    fault_periods, links, messages, networks, operations, partitions, pauses, programs, resets, servers, services,
+    fault_periods, links, messages, networks, operations, partitions, pauses, programs, resets, run, servers, services,
     settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
@@ -18,7 +18,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<settings::ChooseProtocols>(Topic::Start),
         entry::<settings::SetSeed>(Topic::Start),
         entry::<time::SetDate>(Topic::Start),
-        entry::<settings::RunProgram>(Topic::Start),
+        entry::<run::RunProgram>(Topic::Start),
         entry::<services::AllowServices>(Topic::Start),
         entry::<clusters::Cluster>(Topic::Start),
         entry::<clusters::StartNodes>(Topic::Start),
@@ -88,14 +88,8 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<fault_periods::MarkFaults>(Topic::Checks),
         entry::<settings::Exit>(Topic::Start),
     ])
-    .with_typing(LineTyping { command: consoles::TYPE, consoles_after })
+    .with_typing(LineTyping { command: consoles::TYPE, consoles_after: run::consoles_after })
 });
-
-/// After a `run` with errors, any line for a console is accepted, so that one error does not cause many.
-fn consoles_after(command: &CommandInfo, action: Option<&Rc<dyn Command>>) -> Option<Consoles> {
-    let any_line = Consoles { servers: LineReader::Program, clients: LineReader::Program };
-    action.map_or_else(|| (command.name == settings::RUN).then_some(any_line), |action| action.consoles())
-}
 
 /// Returns the table entry of a command that belongs to `topic`.
 fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Rc<dyn Command>> {

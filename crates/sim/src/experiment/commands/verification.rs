@@ -19,7 +19,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::cluster::{RunError, ServerProgram};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::state::{Evidence, Experiment, FailureReport, Settings};
 
 pub use recovery::has_late_messages;
@@ -195,8 +195,8 @@ impl Choices for WantedChecks {
 }
 
 impl Command for Verify {
-    fn asks_servers(&self) -> bool {
-        true
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds::NODE_PROTOCOL
     }
 
     fn may_lack_evidence(&self) -> bool {
@@ -318,10 +318,10 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         // The checks that did not pass were reported one by one.
         Some(_) => {}
     }
-    match program {
-        ServerProgram::Command(_, None, _) => experiment.warn(&RunWarning::AgreementUnknown),
-        ServerProgram::Command(_, Some(_), _) | ServerProgram::Protocol(_) | ServerProgram::Networked(_) => Ok(()),
+    if program.has_unknown_agreement() {
+        experiment.warn(&RunWarning::AgreementUnknown)?;
     }
+    Ok(())
 }
 
 /// Returns whether clients have invoked operations, and none of them has shown anything about a key.

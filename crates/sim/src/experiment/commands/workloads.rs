@@ -10,13 +10,14 @@ use splitbrain_checker::workload::{
 use splitbrain_core::base::{NodeName, Span, Time, beginning, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
 use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
-use crate::cluster::{RequestKinds, RunError, ServerProgram, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
+use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
@@ -103,10 +104,6 @@ impl Choices for ConsistencyModelChoice {
 }
 
 impl Command for BeginWorkload {
-    fn asks_servers(&self) -> bool {
-        true
-    }
-
     fn workload_time(&self) -> Option<Span> {
         Some(self.time.unwrap_or(TIME))
     }
@@ -115,16 +112,11 @@ impl Command for BeginWorkload {
         true
     }
 
-    fn asks_by_requests(&self) -> Option<RequestKinds> {
-        Some(self.request_kinds())
-    }
-
-    fn needs_network(&self) -> bool {
-        self.at.is_some()
-    }
-
-    fn needs_client_nodes(&self) -> bool {
-        self.at == Some(AdapterPlace::Clients)
+    fn needs(&self) -> NodeNeeds {
+        let client_adapters = self.at == Some(AdapterPlace::Clients);
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !client_adapters;
+        let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
+        NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters }
     }
 
     fn info() -> CommandInfo {
@@ -160,19 +152,20 @@ impl Command for BeginWorkload {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
-        let at_clients = self.needs_client_nodes();
-        let has_adapter =
-            |node: &NodeName| experiment.cluster.program_of(*node).is_some_and(ServerProgram::has_adapter);
+        let NodeNeeds { requests, client_adapters: at_clients, .. } = self.needs();
+        let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
+        let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
         // If only client nodes have an adapter, it is meant for all servers.
         let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
-        let request_kinds = if is_for_all { RequestKinds::Nothing } else { self.request_kinds() };
+        let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
         let servers = addressed_servers(experiment, request_kinds, at_clients);
         if let Some(failure) = obstacle(&experiment.cluster, &servers) {
             return experiment.report_finding(&failure);
         }
         let has_adapters = at_clients || servers.iter().any(has_adapter);
-        let mut programs = servers.iter().filter_map(|server| experiment.cluster.program_of(*server));
-        let has_cas = at_clients || !programs.any(ServerProgram::is_asked_by_commands);
+        // The commands `read` and `write` cannot express compare-and-set.
+        let has_cas =
+            at_clients || !servers.iter().any(|server| matches!(access_of(server), Some(Access::Commands(_))));
         let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter);
         let client_nodes: Vec<_> =
             client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
@@ -233,11 +226,6 @@ impl Command for BeginWorkload {
 }
 
 impl BeginWorkload {
-    fn request_kinds(&self) -> RequestKinds {
-        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !self.needs_client_nodes();
-        if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any }
-    }
-
     /// Returns the names of the options that are given, and that only some workloads use.
     fn given_options(&self) -> impl Iterator<Item = &'static str> {
         let options = [
@@ -752,16 +740,8 @@ arguments! {
 }
 
 impl Command for CallServer {
-    fn asks_servers(&self) -> bool {
-        true
-    }
-
-    fn asks_by_requests(&self) -> Option<RequestKinds> {
-        Some(RequestKinds::KeyValue)
-    }
-
-    fn addressed_server(&self) -> Option<NodeName> {
-        Some(self.server)
+    fn needs(&self) -> NodeNeeds {
+        NodeNeeds { requests: RequestKinds::KeyValue, server: Some(self.server), ..NodeNeeds::NONE }
     }
 
     fn info() -> CommandInfo {

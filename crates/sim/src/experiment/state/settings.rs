@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::wire::control::ProtocolOptions;
-use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
-use crate::cluster::{CrashAtCall, DiskPlan, ServerProgram};
+use crate::cluster::{CrashAtCall, ServerProgram};
 
 /// The seed if neither the command line nor the script chooses one.
 pub const DEFAULT_SEED: u64 = 1;
@@ -40,12 +39,8 @@ pub struct Settings {
     pub largest_disk_delay: Span,
     /// Whether a command can crash a server or give its disk a fault, so that supervisors must log unsynced changes.
     pub wants_disks: bool,
-    /// How they do that for the servers that start from now on.
-    pub disk_plan: DiskPlan,
-    /// The model of the `run` line under which each node has last joined. A restart keeps it.
-    pub disk_models: BTreeMap<NodeName, DiskModel>,
-    /// Whether `run` has chosen the model, until the user is warned of a server that ignores it.
-    pub has_chosen_disk_model: bool,
+    /// Whether a command can make reads fail, so that supervisors must intercept them.
+    pub may_fail_reads: bool,
     /// The `crash S at call N` commands that the cluster does not know yet.
     pub crashes_at_calls: Vec<CrashAtCall>,
 }
@@ -69,9 +64,7 @@ impl Settings {
             largest_link_delay: limits::DEFAULT_DELAY,
             largest_disk_delay: Span(0),
             wants_disks: false,
-            disk_plan: DiskPlan::default(),
-            disk_models: BTreeMap::new(),
-            has_chosen_disk_model: false,
+            may_fail_reads: false,
             crashes_at_calls: Vec::new(),
         }
     }

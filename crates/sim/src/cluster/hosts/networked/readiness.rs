@@ -8,6 +8,9 @@ use std::path::Path;
 
 use memchr::memmem;
 use splitbrain_core::addresses::is_relay;
+use splitbrain_core::base::{NodeName, SystemError};
+
+use crate::cluster::node_spec::NodeSpec;
 
 /// The readiness conditions of a program. A program without any is ready when it runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +19,24 @@ pub struct ReadinessSigns {
     pub port: Option<u16>,
     /// The text that the program writes to its standard output or error.
     pub text: Option<String>,
+}
+
+impl ReadinessSigns {
+    /// Returns the conditions under which a node counts as ready.
+    ///
+    /// # Errors
+    /// The option `port` gives no valid port for this server.
+    pub fn of(spec: &NodeSpec, node: NodeName) -> Result<Self, SystemError> {
+        if !node.is_server() {
+            return Ok(Self::default());
+        }
+        let invalid = |port| SystemError {
+            attempt: format!("apply `port={port}` to {node}"),
+            source: std::io::Error::other("the result is not a port from 1 to 65535"),
+        };
+        let port = spec.port.as_ref().map(|port| port.of(node).ok_or_else(|| invalid(port))).transpose()?;
+        Ok(Self { port, text: spec.ready.clone() })
+    }
 }
 
 /// Says which conditions are not met. This text is frozen.

@@ -1,0 +1,244 @@
+//! What a node runs: a built-in protocol, or a user's program with the options of its `run` line.
+//!
+//! A node keeps its [`ServerProgram`] across restarts, so a later `run` line does not affect it.
+//!
+//! Deliberately missing: the syntax and validation of options, which belong to the command `run`.
+
+use std::rc::Rc;
+
+use splitbrain_core::base::{NodeKind, NodeName, OutsideService, ServerPort};
+use splitbrain_core::fault::ThreadPlan;
+use splitbrain_core::gateway::Access;
+use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
+use splitbrain_core::trace::NodeProgram;
+use splitbrain_core::wire::program_disk::DiskModel;
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+
+/// A `run` line, with its defaults resolved. Placeholders such as `{name}` are not expanded yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeSpec {
+    /// The command line of servers.
+    pub words: Vec<String>,
+    /// The command line of clients. Empty if they are built in, or only run commands.
+    pub client: Vec<String>,
+    /// How servers without a network agree, if the script or their `init_ok` has said so.
+    pub agreement: Option<Consistency>,
+    /// The network of a program that uses TCP or UDP. Without one, it exchanges JSON on stdin and stdout.
+    pub network: Option<ProgramNetwork>,
+    /// Additional environment variables, as names and values.
+    pub environment: Vec<(String, String)>,
+    /// The working directory at the start.
+    pub folder: WorkingDirectory,
+    /// The TCP port on which a server listens when it is ready, and at which a gateway reaches it.
+    pub port: Option<ServerPort>,
+    /// The text that a server prints when it is ready.
+    pub ready: Option<String>,
+    /// The external services that the program may use.
+    pub outside: Vec<OutsideService>,
+    /// How requests of workloads reach the program, if they do.
+    pub access: Option<Access>,
+    /// Additional hostnames of its servers.
+    pub names: Vec<String>,
+    /// What survives a power loss.
+    pub disk: DiskModel,
+    /// The options that the supervisor applies.
+    pub options: NodeOptions,
+    /// The given options that do not work everywhere, each with what it requires.
+    pub requirements: Vec<(&'static str, OptionRequirement)>,
+}
+
+/// What an option of `run` needs in order to have its effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OptionRequirement {
+    /// A program that uses TCP or UDP.
+    Network,
+    /// The same, for an option that suits `network=localhost` as well as `network=ip`.
+    NetworkChoice,
+    /// The supervisor, and therefore virtual time.
+    Supervisor,
+    /// The supervisor in a mount namespace of its own, outside the sandbox of `master grade`.
+    PrivateDirectories,
+}
+
+impl NodeSpec {
+    /// Returns the first given option that has this requirement.
+    #[must_use]
+    pub fn option_requiring(&self, wanted: OptionRequirement) -> Option<&'static str> {
+        self.requirements.iter().find(|(_, requirement)| *requirement == wanted).map(|(option, _)| *option)
+    }
+
+    /// Returns the command line of a node of this kind, which is empty if it runs no program.
+    #[must_use]
+    pub fn words_of(&self, kind: NodeKind) -> &[String] {
+        if kind.is_server() { &self.words } else { &self.client }
+    }
+
+    /// Returns whether a node of this kind runs a program on a terminal.
+    #[must_use]
+    pub fn has_terminal(&self, kind: NodeKind) -> bool {
+        self.options.console == ConsoleKind::Terminal && !self.words_of(kind).is_empty()
+    }
+
+    /// Returns the options for the supervisor of one node.
+    #[must_use]
+    pub fn options_of(&self, node: NodeName) -> NodeOptions {
+        NodeOptions {
+            console: if self.has_terminal(node.kind) { ConsoleKind::Terminal } else { ConsoleKind::Log },
+            threads: self.options.threads.as_ref().map(|plan| plan.of_node(node)),
+            ..self.options.clone()
+        }
+    }
+
+    /// Returns the requests that reach its servers.
+    #[must_use]
+    pub fn request_kinds(&self) -> RequestKinds {
+        match self.access {
+            None if self.network.is_none() => RequestKinds::NodeProtocol,
+            None => RequestKinds::Nothing,
+            Some(Access::Gateway(..) | Access::Commands(_)) => RequestKinds::KeyValue,
+            Some(Access::Adapter(_)) => RequestKinds::Any,
+        }
+    }
+}
+
+/// Where a program starts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum WorkingDirectory {
+    /// In the master's working directory.
+    #[default]
+    Inherited,
+    /// There too, but under a path that is the same on every host.
+    Project,
+    /// In the node's data directory, which starts as a copy of the master's working directory, or in this subdirectory
+    /// of it. Commands start at the top.
+    Copy(Option<String>),
+    /// At this path, which may have placeholders. Commands still start in the master's working directory.
+    Path(String),
+}
+
+impl WorkingDirectory {
+    /// Returns the path that the script has given.
+    #[must_use]
+    pub fn path(&self) -> Option<&String> {
+        if let Self::Path(path) = self { Some(path) } else { None }
+    }
+}
+
+/// The network that a program uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProgramNetwork {
+    /// Each node has an address and a hostname of its own.
+    Ip,
+    /// Each node has a hostname of its own, which resolves to an IPv4 and an IPv6 address.
+    Dual,
+    /// All nodes share one hostname, its addresses and its ports, like the processes of one machine.
+    Localhost,
+}
+
+/// The requests that reach a program. Each kind includes the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RequestKinds {
+    /// None: the program uses TCP or UDP, and nothing translates requests for it.
+    Nothing,
+    /// Those of a key-value store, through a gateway or commands at the server.
+    KeyValue,
+    /// Those of all workloads, through an adapter at the server or at a client node.
+    Any,
+    /// Also the master's own: the program reads JSON messages itself.
+    NodeProtocol,
+}
+
+/// What servers run. It also decides what their clients run.
+#[derive(Clone, Debug)]
+pub enum ServerProgram {
+    /// A built-in protocol, or a state machine of a library user.
+    Protocol(&'static Protocol),
+    /// A user's program.
+    User(Rc<NodeSpec>),
+}
+
+impl ServerProgram {
+    /// Returns the specification of a user's program.
+    #[must_use]
+    pub fn spec(&self) -> Option<&NodeSpec> {
+        match self {
+            Self::Protocol(_) => None,
+            Self::User(spec) => Some(spec),
+        }
+    }
+
+    /// Returns that specification for a change, which does not reach the nodes that have started.
+    pub fn spec_mut(&mut self) -> Option<&mut NodeSpec> {
+        match self {
+            Self::Protocol(_) => None,
+            Self::User(spec) => Some(Rc::make_mut(spec)),
+        }
+    }
+
+    /// Returns the specification that applies to a node. Clients without a network are built in, and have none.
+    #[must_use]
+    pub fn spec_of(&self, node: NodeName) -> Option<&NodeSpec> {
+        if node.is_server() { self.spec() } else { self.networked() }
+    }
+
+    /// Returns the specification of a program that uses TCP or UDP.
+    #[must_use]
+    pub fn networked(&self) -> Option<&NodeSpec> {
+        self.spec().filter(|spec| spec.network.is_some())
+    }
+
+    /// Returns the specification of a program that exchanges JSON on stdin and stdout.
+    #[must_use]
+    pub fn piped(&self) -> Option<&NodeSpec> {
+        self.spec().filter(|spec| spec.network.is_none())
+    }
+
+    /// Returns how the servers agree. Servers that have not said so count as eventually consistent.
+    #[must_use]
+    pub fn consistency(&self) -> Consistency {
+        match self {
+            Self::Protocol(protocol) => protocol.consistency,
+            Self::User(spec) => spec.agreement.unwrap_or(Consistency::Eventual),
+        }
+    }
+
+    /// Returns whether the servers may still report in `init_ok` how they agree.
+    #[must_use]
+    pub fn has_unknown_agreement(&self) -> bool {
+        self.piped().is_some_and(|spec| spec.agreement.is_none())
+    }
+
+    /// Returns the stalls of a node, if the option `threads` applies to it.
+    #[must_use]
+    pub fn threads_of(&self, node: NodeName) -> Option<ThreadPlan> {
+        Some(self.spec_of(node)?.options.threads.as_ref()?.of_node(node))
+    }
+
+    /// Returns whether its nodes share one machine: `network=localhost`.
+    #[must_use]
+    pub fn is_on_localhost(&self) -> bool {
+        self.spec().is_some_and(|spec| spec.network == Some(ProgramNetwork::Localhost))
+    }
+
+    /// Returns what a node of this kind runs in a cluster whose servers run this.
+    pub(super) fn as_run_by(&self, kind: NodeKind) -> NodeProgram<'_> {
+        match self {
+            Self::Protocol(protocol) if kind.is_server() => NodeProgram::Protocol(protocol.name),
+            Self::User(spec) if !spec.words_of(kind).is_empty() => NodeProgram::Command(spec.words_of(kind)),
+            Self::Protocol(_) | Self::User(_) => NodeProgram::Session(self.protocol_of_clients()),
+        }
+    }
+
+    /// Returns the name of a protocol whose client sessions suit these servers, if they agree by consensus.
+    #[must_use]
+    pub fn protocol_of_clients(&self) -> Option<&'static str> {
+        if self.consistency() == Consistency::Eventual {
+            return None;
+        }
+        let protocol = match self {
+            Self::Protocol(protocol) => *protocol,
+            Self::User(_) => PROTOCOLS.iter().find(|protocol| protocol.consistency == Consistency::Consensus)?,
+        };
+        Some(protocol.name)
+    }
+}
