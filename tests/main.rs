@@ -6,16 +6,20 @@
 //! and `project` span all crates. The directories without a `mod.rs` have the programs and data that tests run.
 
 mod checker;
+mod console;
+mod crashes;
 mod diagram;
 mod explore;
+mod golden;
+mod grade;
 mod library;
 mod process;
 mod project;
 mod protocols;
 mod realtime;
+mod record;
 mod script;
 mod sim;
 mod supervisor;
 mod support;
-mod tools;
 mod trust;

@@ -9,9 +9,9 @@ use std::path::Path;
 use splitbrain_sim::experiment::ScriptOutcome;
 use test_needs::needs;
 
+use crate::golden::folder::Folder;
 use crate::support::binary::Run;
 use crate::support::files::files_below;
-use crate::tools::golden_runner::folder::Folder;
 
 const NOTICE: &str = "the golden files match only under the protocol rules of an earlier release";
 const LEADER: &str = "scripts/e520f5e6/leader.txt";

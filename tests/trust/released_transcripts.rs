@@ -9,8 +9,8 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use crate::golden::folder::Folder;
 use crate::support::files::files_below;
-use crate::tools::golden_runner::folder::Folder;
 
 #[needs(cc, ptrace, namespaces)]
 #[test]

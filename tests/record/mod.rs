@@ -1,6 +1,6 @@
 //! Tests the record of a run: the files in its folder, when it is kept, and that it is the same every time.
 //!
-//! All tests use the program `master`. The snapshots in `tests/tools/snapshots/` document the formats.
+//! All tests use the program `master`. The snapshots in `tests/record/snapshots/` document the formats.
 
 mod folder;
 mod formats;
@@ -52,7 +52,7 @@ impl Place {
     }
 }
 
-/// Compares a text with its snapshot in `tests/tools/snapshots/`.
+/// Compares a text with its snapshot in `tests/record/snapshots/`.
 #[track_caller]
 fn assert_golden(name: &str, text: &str) {
     insta::assert_snapshot!(name, text);

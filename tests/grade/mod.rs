@@ -58,7 +58,7 @@ impl Desk {
 
     /// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
     fn submit(&self, name: &str) {
-        let mistakes: Vec<Value> = serde_json::from_str(include_str!("../grade/mistakes.json")).expect("JSON");
+        let mistakes: Vec<Value> = serde_json::from_str(include_str!("mistakes.json")).expect("JSON");
         if let Some(mistake) = mistakes.iter().find(|mistake| mistake["name"] == name) {
             let [right, wrong] = ["replace", "by"].map(|field| mistake[field].as_str().expect("a text"));
             return self.write(&format!("{name}/server.py"), &RIGHT.replace(right, wrong));

@@ -1,4 +1,4 @@
-//! `master test` through the real binary, on scripts and goldens of its own.
+//! Tests of `master test` and `--snapshots`, on scripts and golden files in temporary directories.
 
 mod accepting;
 mod divergence;
@@ -10,3 +10,4 @@ mod pages;
 mod protocols;
 mod reports;
 mod selection;
+mod snapshot_files;

@@ -1,0 +1,4 @@
+//! Tests of `master` on a terminal: the prompt, messages and progress.
+
+mod prompt;
+mod terminal;
