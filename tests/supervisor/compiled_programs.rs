@@ -203,7 +203,6 @@ fn a_program_in_python_finds_what_it_finds_elsewhere() {
     assert_eq!(look(), said);
 }
 
-/// So did all programs in Python and JavaScript before there was a supervisor.
 #[needs(python3)]
 #[test]
 fn a_record_of_a_program_with_a_shim_is_replayed() {

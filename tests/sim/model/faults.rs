@@ -165,7 +165,7 @@ impl World {
 
     pub fn kill_server(&mut self, id: u32) {
         self.server(id).die();
-        self.bereave(id);
+        self.disconnect_clients(id);
     }
 
     fn pause(&mut self, id: u32) {
@@ -190,7 +190,7 @@ impl World {
         let client = self.clients.entry(id).or_default();
         if lives && client.servers != BTreeSet::from([server]) {
             client.servers = BTreeSet::from([server]);
-            self.tell_servers(id);
+            self.update_known_servers(id);
         }
     }
 
@@ -198,7 +198,7 @@ impl World {
         self.cut_both_ways(one, other);
         for (client, server) in [(one, other), (other, one)] {
             if self.clients.get_mut(&client).is_some_and(|client| client.servers.remove(&server)) {
-                self.tell_servers(client);
+                self.update_known_servers(client);
             }
         }
     }
@@ -208,7 +208,7 @@ impl World {
         for (client, server) in [(one, other), (other, one)] {
             let lives = self.servers.get(&server).is_some_and(|server| server.alive);
             if lives && self.clients.get_mut(&client).is_some_and(|client| client.servers.insert(server)) {
-                self.tell_servers(client);
+                self.update_known_servers(client);
             }
         }
     }

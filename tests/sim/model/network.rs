@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use super::session::{Answer, Client, Request};
+use super::session::{Client, Request, Response};
 use super::specification::{WORLDS, World};
 use super::store::Write;
 
@@ -59,7 +59,7 @@ pub enum When {
 pub enum What {
     Write(Write),
     Request(Request),
-    Answer(Answer),
+    Response(Response),
     /// The master tells a server of a new one.
     NewServer(u32),
     /// A client's time to ask again, in this of its operations.
@@ -87,7 +87,7 @@ impl UnderWay {
     fn rank(&self) -> Rank {
         match (self.when, &self.what) {
             (When::Overdue, _) => Rank::Overdue,
-            (_, What::Write(_) | What::Request(_) | What::Answer(_) | What::NewServer(_)) => Rank::Message,
+            (_, What::Write(_) | What::Request(_) | What::Response(_) | What::NewServer(_)) => Rank::Message,
             (_, What::Alarm(_) | What::Limit(_)) => Rank::Timer,
             (_, What::TimeIsUp) => Rank::TimeIsUp,
         }
@@ -228,7 +228,7 @@ impl World {
         let mut open = BTreeSet::from_iter(worlds);
         let mut turns = 0;
         while let Some(world) = open.pop_first() {
-            let worlds = if world.lost || holds(&world) { vec![world] } else { world.begin_what_waits() };
+            let worlds = if world.lost || holds(&world) { vec![world] } else { world.start_queued_operations() };
             for world in worlds {
                 if world.lost || holds(&world) {
                     there.insert(world);
@@ -337,7 +337,7 @@ impl World {
         let taken = taken.expect("a turn is under way");
         for world in &mut worlds {
             world.arrive(taken.clone());
-            world.tell_bereaved();
+            world.notify_drained_clients();
         }
         worlds.into_iter().flat_map(Self::follow_conditions).collect()
     }
@@ -356,13 +356,13 @@ impl World {
         let UnderWay { from, to, what, .. } = due;
         match what {
             What::Write(write) => self.server(to).merge(&write),
-            What::Request(request) => self.take_request(to, from, request),
-            What::Answer(answer) => self.take_answer(to, answer),
+            What::Request(request) => self.handle_request(to, from, request),
+            What::Response(answer) => self.handle_response(to, answer),
             What::NewServer(new) => {
                 self.server(to).others.insert(new);
             }
-            What::Alarm(number) => self.ask_again(to, number),
-            What::Limit(number) => self.give_up(to, number),
+            What::Alarm(number) => self.retry(to, number),
+            What::Limit(number) => self.time_out(to, number),
             What::TimeIsUp => {}
         }
     }

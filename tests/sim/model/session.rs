@@ -1,7 +1,7 @@
-//! Operations of clients, and what servers answer.
+//! Models client sessions, and the responses of servers.
 //!
-//! A client does one operation at a time, in the order in which it gets them. It takes one of its servers, whichever, and
-//! asks again until it has an answer or its patience is over: a put the same server, a get the next one.
+//! A client runs its operations one at a time, in order. It sends each to any one of its servers, and retries until it
+//! gets a response or times out: a put at the same server, a get at the next one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,45 +12,45 @@ use super::store::{Stamp, Write};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Client {
-    /// Its servers.
+    /// The servers that it is connected to.
     pub servers: BTreeSet<u32>,
-    /// Those that it takes for its servers: of a death it hears behind what the dead had sent it.
+    /// Its view of `servers`. It notices a crash only after the server's last messages have arrived.
     known: BTreeSet<u32>,
-    /// The dead of whom it has not heard.
-    mourned: BTreeSet<u32>,
+    /// The crashed servers that are still in `known`.
+    unnoticed_crashes: BTreeSet<u32>,
     /// The greatest clock that it saw.
     clock: u64,
     /// The newest write of each key that it wrote or read.
     newest: BTreeMap<String, Stamp>,
     /// How many operations it has begun.
     begun: u64,
-    /// What it is at, and what comes after.
+    /// The current operation, then the queued ones.
     operations: VecDeque<Operation>,
 }
 
-/// Names an operation for whoever waits for it.
+/// Identifies an operation, so that a command can wait for it.
 pub type Ticket = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Operation {
     ticket: Ticket,
     key: String,
-    /// Of a put.
+    /// The value of a put, or `None` for a get.
     value: Option<String>,
     state: State,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
-    Waits,
-    /// This server is asked this.
-    Asks(u32, Request),
-    HasEnded,
+    Queued,
+    /// The request was sent to this server.
+    Pending(u32, Request),
+    Completed,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Request {
-    /// Which of the client's operations.
+    /// The sequence number of the operation in its session.
     number: u64,
     key: String,
     kind: Kind,
@@ -58,17 +58,17 @@ pub struct Request {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
-    /// Not older than this.
+    /// Reads a value whose stamp is at least this one.
     Get(Option<Stamp>),
-    /// This value, with a stamp above this clock.
+    /// Writes this value, with a stamp above this clock.
     Put(String, u64),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Answer {
+pub struct Response {
     number: u64,
     key: String,
-    /// Of the write that was read or taken.
+    /// The stamp of the write that was read or applied.
     stamp: Option<Stamp>,
     text: String,
 }
@@ -80,25 +80,25 @@ impl Client {
         *newest = stamp.max(*newest);
     }
 
-    /// The next of its servers, in ascending order, round and round.
+    /// Returns the next known server in round-robin order.
     fn server_after(&self, server: u32) -> Option<u32> {
         self.known.range(server + 1..).next().or_else(|| self.known.first()).copied()
     }
 
-    /// What it asks, and whom, if it has begun and not ended it; and if it is this one.
-    fn asks(&mut self, wanted: Option<u64>) -> Option<(&mut u32, &Request)> {
+    /// Returns the pending request and its server. With `wanted`, the request must have that sequence number.
+    fn pending(&mut self, wanted: Option<u64>) -> Option<(&mut u32, &Request)> {
         match &mut self.operations.front_mut()?.state {
-            State::Asks(server, request) if wanted.is_none_or(|number| number == request.number) => {
+            State::Pending(server, request) if wanted.is_none_or(|number| number == request.number) => {
                 Some((server, request))
             }
-            State::Asks(..) | State::Waits | State::HasEnded => None,
+            State::Pending(..) | State::Queued | State::Completed => None,
         }
     }
 
-    /// Is there nothing for it to do or to hear at this instant?
+    /// Returns whether it has no operation to start and no crash to notice at this instant.
     pub fn is_settled(&self) -> bool {
-        let is_over = self.operations.front().is_some_and(|operation| operation.state == State::HasEnded);
-        !is_over && self.mourned.is_empty()
+        let is_over = self.operations.front().is_some_and(|operation| operation.state == State::Completed);
+        !is_over && self.unnoticed_crashes.is_empty()
     }
 
     pub fn is_at_rest(&self) -> bool {
@@ -112,33 +112,29 @@ impl World {
         self.clients.get_mut(&id).expect("it joined before")
     }
 
-    /// Gives a client an operation, which begins at once, or behind those that it has.
+    /// Queues an operation, which starts at once if the client is idle.
     pub fn give(mut self, operation: &command::Operation) -> (Vec<Self>, Ticket) {
         self.tickets += 1;
         let ticket = self.tickets;
         let command::Operation { client, key, value } = operation.clone();
         let is_first = self.client(client).is_at_rest();
-        self.client(client).operations.push_back(Operation { ticket, key, value, state: State::Waits });
+        self.client(client).operations.push_back(Operation { ticket, key, value, state: State::Queued });
         let worlds = if is_first { self.begin(client) } else { vec![self] };
         (worlds, ticket)
     }
 
-    /// Operations whose turn has come begin, before anything else happens.
-    pub fn begin_what_waits(mut self) -> Vec<Self> {
-        let ready = self.clients.iter_mut().find_map(|(&id, client)| {
-            let is_over = client.operations.front().is_some_and(|operation| operation.state == State::HasEnded);
-            is_over.then(|| {
+    /// Starts the next operation of each client that has completed one. This precedes all other events.
+    pub fn start_queued_operations(mut self) -> Vec<Self> {
+        for (&id, client) in &mut self.clients {
+            if client.operations.front().is_some_and(|operation| operation.state == State::Completed) {
                 client.operations.pop_front();
-                id
-            })
-        });
-        match ready {
-            Some(client) => self.begin(client).into_iter().flat_map(Self::begin_what_waits).collect(),
-            None => vec![self],
+                return self.begin(id).into_iter().flat_map(Self::start_queued_operations).collect();
+            }
         }
+        vec![self]
     }
 
-    /// It takes one of its servers, whichever.
+    /// Starts the first queued operation. Returns a world for each server that the client may choose.
     fn begin(mut self, id: u32) -> Vec<Self> {
         let limit = self.limit;
         let client = self.client(id);
@@ -155,43 +151,43 @@ impl World {
         let request = Request { number: client.begun, key: operation.key.clone(), kind };
         let servers = client.known.clone();
         self.under_way.push(UnderWay::timer(id, limit, What::Limit(request.number)));
-        let ask = |server: u32| {
+        let send_request = |server: u32| {
             let mut world = self.clone();
-            world.client(id).operations[0].state = State::Asks(server, request.clone());
-            world.ask(id);
+            world.client(id).operations[0].state = State::Pending(server, request.clone());
+            world.send_request(id);
             world
         };
-        servers.into_iter().map(ask).flat_map(Self::follow_conditions).collect()
+        servers.into_iter().map(send_request).flat_map(Self::follow_conditions).collect()
     }
 
-    fn ask(&mut self, id: u32) {
-        let (&mut server, request) = self.client(id).asks(None).expect("it has begun");
+    fn send_request(&mut self, id: u32) {
+        let (&mut server, request) = self.client(id).pending(None).expect("it has begun");
         let request = request.clone();
         let alarm = UnderWay::timer(id, self.patience, What::Alarm(request.number));
         self.send(id, server, What::Request(request));
         self.under_way.push(alarm);
     }
 
-    /// A put is asked again of the same server, a get of the next one.
-    pub fn ask_again(&mut self, id: u32, number: u64) {
+    /// Retries a put at the same server, and a get at the next one.
+    pub fn retry(&mut self, id: u32, number: u64) {
         let client = self.client(id);
-        let Some((&mut server, request)) = client.asks(Some(number)) else { return };
+        let Some((&mut server, request)) = client.pending(Some(number)) else { return };
         if matches!(request.kind, Kind::Get(_)) {
             let next = client.server_after(server).unwrap_or(server);
-            *client.asks(Some(number)).expect("looked at above").0 = next;
+            *client.pending(Some(number)).expect("checked above").0 = next;
         }
-        self.ask(id);
+        self.send_request(id);
     }
 
-    /// An answer to an operation that is over comes late.
-    pub fn take_answer(&mut self, id: u32, answer: Answer) {
-        if self.client(id).asks(Some(answer.number)).is_some() {
+    /// Completes the pending operation. A response to an earlier one is ignored.
+    pub fn handle_response(&mut self, id: u32, answer: Response) {
+        if self.client(id).pending(Some(answer.number)).is_some() {
             self.end(id, answer.stamp.map(|stamp| (answer.key, stamp)), &answer.text);
         }
     }
 
-    pub fn give_up(&mut self, id: u32, number: u64) {
-        if self.client(id).asks(Some(number)).is_some() {
+    pub fn time_out(&mut self, id: u32, number: u64) {
+        if self.client(id).pending(Some(number)).is_some() {
             self.end(id, None, "ERR_TIMEOUT");
         }
     }
@@ -203,84 +199,89 @@ impl World {
             client.saw(&key, stamp);
         }
         let operation = client.operations.front_mut().expect("it has one");
-        operation.state = State::HasEnded;
+        operation.state = State::Completed;
         let (ticket, key) = (operation.ticket, operation.key.clone());
         let lines = if operation.value.is_some() { Vec::new() } else { vec![format!("{key}:{text}")] };
         self.ended.insert(ticket, lines);
         self.under_way.retain(|due| due.to != id || !matches!(due.what, What::Alarm(_) | What::Limit(_)));
     }
 
-    /// A client learns which servers it has. What it asks of another is unknown; but a get goes elsewhere.
-    pub fn tell_servers(&mut self, id: u32) {
+    /// Updates a client's view of its servers. A get at a lost server is retried elsewhere, and a put times out.
+    pub fn update_known_servers(&mut self, id: u32) {
         let client = self.client(id);
         client.known = client.servers.clone();
-        client.mourned.clear();
-        let Some((&mut server, request)) = client.asks(None) else { return };
+        client.unnoticed_crashes.clear();
+        let Some((&mut server, request)) = client.pending(None) else { return };
         let (number, is_get) = (request.number, matches!(request.kind, Kind::Get(_)));
         if client.known.contains(&server) {
             return;
         }
         if is_get && !client.known.is_empty() {
             self.under_way.retain(|due| due.to != id || !matches!(due.what, What::Alarm(_)));
-            self.ask_again(id, number);
+            self.retry(id, number);
         } else {
             self.end(id, None, "ERR_TIMEOUT");
         }
     }
 
-    /// The clients of a dead server have it no longer, and hear of it behind what it had sent them.
-    pub fn bereave(&mut self, server: u32) {
+    /// Disconnects a crashed server from its clients.
+    pub fn disconnect_clients(&mut self, server: u32) {
         for client in self.clients.values_mut().filter(|client| client.servers.contains(&server)) {
             client.servers.remove(&server);
-            client.mourned.insert(server);
+            client.unnoticed_crashes.insert(server);
         }
-        self.tell_bereaved();
+        self.notify_drained_clients();
     }
 
-    pub fn tell_bereaved(&mut self) {
-        let has_nothing_to_come = |id: u32, server: u32| {
-            let is_to_come = |due: &UnderWay| (due.from, due.to) == (server, id) && matches!(due.when, When::In(_));
-            !self.under_way.iter().any(is_to_come)
+    /// Notifies the clients to which a crashed server has no more messages in flight.
+    pub fn notify_drained_clients(&mut self) {
+        let is_drained = |id: u32, server: u32| {
+            let is_in_flight = |due: &UnderWay| (due.from, due.to) == (server, id) && matches!(due.when, When::In(_));
+            !self.under_way.iter().any(is_in_flight)
         };
-        let hears = |(&id, client): (&u32, &Client)| {
-            client.mourned.iter().any(|&server| has_nothing_to_come(id, server)).then_some(id)
-        };
-        let told: Vec<_> = self.clients.iter().filter_map(hears).collect();
-        told.into_iter().for_each(|client| self.tell_servers(client));
+        let mut notified = Vec::new();
+        for (&id, client) in &self.clients {
+            if client.unnoticed_crashes.iter().any(|&server| is_drained(id, server)) {
+                notified.push(id);
+            }
+        }
+        for id in notified {
+            self.update_known_servers(id);
+        }
     }
 
-    /// At the end of a command at the latest.
-    pub fn tell_all_bereaved(&mut self) {
-        let bereaved = |(&id, client): (&u32, &Client)| (!client.mourned.is_empty()).then_some(id);
-        let bereaved: Vec<_> = self.clients.iter().filter_map(bereaved).collect();
-        bereaved.into_iter().for_each(|client| self.tell_servers(client));
+    /// Notifies all remaining clients, as happens at the end of each command.
+    pub fn notify_all_clients(&mut self) {
+        while let Some((&id, _)) = self.clients.iter().find(|(_, client)| !client.unnoticed_crashes.is_empty()) {
+            self.update_known_servers(id);
+        }
     }
 }
 
 /// Servers.
 impl World {
-    pub fn take_request(&mut self, id: u32, client: u32, request: Request) {
+    pub fn handle_request(&mut self, id: u32, client: u32, request: Request) {
         let Request { number, key, kind } = request;
         match kind {
             Kind::Get(depends_on) => {
                 let answer = self.read(id, number, key, depends_on);
-                self.send(id, client, What::Answer(answer));
+                self.send(id, client, What::Response(answer));
             }
             Kind::Put(value, clock) => match self.servers[&id].taken.get(&client) {
-                // It was asked before.
+                // A retry.
                 Some(&(last, stamp)) if last == number => {
-                    let answer = Answer { number, key, stamp: Some(stamp), text: String::new() };
-                    self.send(id, client, What::Answer(answer));
+                    let answer = Response { number, key, stamp: Some(stamp), text: String::new() };
+                    self.send(id, client, What::Response(answer));
                 }
-                // The client has gone on.
+                // A stale request.
                 Some(&(last, _)) if last > number => {}
-                Some(_) | None => self.take_write(id, (client, number, clock), key, value),
+                Some(_) | None => self.apply_put(id, client, number, clock, key, value),
             },
         }
     }
 
-    /// Dependencies come before keys.
-    fn read(&self, id: u32, number: u64, key: String, depends_on: Option<Stamp>) -> Answer {
+    /// `ERR_DEP` takes precedence over `ERR_KEY`.
+    fn read(&self, id: u32, number: u64, key: String, depends_on: Option<Stamp>) -> Response {
         let present = self.servers[&id].store.get(&key);
         let stamp = present.map(|write| write.stamp);
         let (stamp, text) = match present {
@@ -288,12 +289,12 @@ impl World {
             None => (None, "ERR_KEY".to_owned()),
             Some(write) => (stamp, write.value.clone()),
         };
-        Answer { number, key, stamp, text }
+        Response { number, key, stamp, text }
     }
 
-    /// The outputs of a put: it is appended, every other server is told once, it is synced, and answered. A crash may
-    /// come between any two.
-    fn take_write(&mut self, id: u32, (client, number, clock): (u32, u64, u64), key: String, value: String) {
+    /// Emits the outputs of a put: the append, a message to each other server, the sync and the response. The server may
+    /// crash between any two.
+    fn apply_put(&mut self, id: u32, client: u32, number: u64, clock: u64, key: String, value: String) {
         let server = self.server(id);
         let stamp = Stamp { clock: server.clock().max(clock) + 1, server: id, life: server.life };
         let outputs = server.crash_after.take();
@@ -308,8 +309,8 @@ impl World {
             self.send(id, other, What::Write(write.clone()));
         }
         if happens(others.len() + 2) {
-            let answer = Answer { number, key, stamp: Some(stamp), text: String::new() };
-            self.send(id, client, What::Answer(answer));
+            let answer = Response { number, key, stamp: Some(stamp), text: String::new() };
+            self.send(id, client, What::Response(answer));
         }
         if outputs.is_some() {
             self.kill_server(id);

@@ -124,7 +124,7 @@ impl World {
             return worlds;
         }
         let mut worlds = Self::pass(worlds, 0);
-        worlds.iter_mut().for_each(Self::tell_all_bereaved);
+        worlds.iter_mut().for_each(Self::notify_all_clients);
         Self::pass(worlds, 0)
     }
 
@@ -173,7 +173,7 @@ impl World {
             match (due.when, &due.what) {
                 (When::In(_) | When::Overdue, What::Write(write)) if may_arrive => self.receive(&due, write),
                 // Nobody waits for it any more.
-                (_, What::Answer(_)) => {}
+                (_, What::Response(_)) => {}
                 (When::In(Between(_, latest)), _) => {
                     self.under_way.push(UnderWay { when: When::In(Between(0, latest)), ..due });
                 }
