@@ -9,6 +9,7 @@ use std::process::Command;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::manual::Page;
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -282,9 +283,9 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 #[test]
 #[ignore = "slow"]
 fn the_page_shows_a_failing_run() {
-    let page = include_str!("../../docs/your-own-nodes.md");
-    let programs: Vec<_> = page.split("```python\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
-    let session = page.split("```console\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a session");
+    let page = Page(include_str!("../../docs/your-own-nodes.md"));
+    let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
+    let session = page.block("console", "./broadcast.py");
     let (command, shown) = session.split_once('\n').expect("a command");
     let folder = tempfile::tempdir().expect("a folder");
     let run = |program: &str| {
@@ -295,12 +296,12 @@ fn the_page_shows_a_failing_run() {
         let output = Command::new(env!("CARGO_BIN_EXE_master")).args(words).current_dir(folder.path()).output();
         golden(&output.expect("the master"))
     };
-    let failed = run(programs[0]);
+    let failed = run(program);
     for line in shown.lines().filter(|line| *line != "...") {
         assert!(failed.contains(line), "the page says `{line}`: {failed}");
     }
-    let begin = programs[0].replace("import json, sys\n", "import json, sys, threading, time\n");
-    let repaired = begin.replace("for message in map", &format!("{}\nfor message in map", programs[1]));
+    let begin = program.replace("import json, sys\n", "import json, sys, threading, time\n");
+    let repaired = begin.replace("for message in map", &format!("{fix}\nfor message in map"));
     let passed = run(&repaired);
     assert!(passed.starts_with("exit code: 0\nstdout:\nbroadcast: valid\n"), "{passed}");
 }
@@ -310,13 +311,10 @@ fn the_page_shows_a_failing_run() {
 #[test]
 #[ignore = "slow"]
 fn the_page_has_the_server_in_other_languages() {
-    let page = include_str!("../../docs/your-own-nodes.md");
-    let program = |language: &str| {
-        page.split(&format!("```{language}\n")).nth(1).and_then(|rest| rest.split("```").next()).expect("a program")
-    };
+    let page = Page(include_str!("../../docs/your-own-nodes.md"));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("broadcast.js");
-    fs::write(&path, program("javascript")).unwrap();
+    fs::write(&path, page.block("javascript", "^#!")).unwrap();
     takes_the_offer_of_virtual_time(&format!("node {}", path.display()), "broadcast");
     takes_the_offer_of_virtual_time(
         &go_program(folder.path(), "broadcast", include_str!("../maelstrom/broadcast.go")),

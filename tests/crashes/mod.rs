@@ -8,8 +8,9 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{golden, master_in};
+use crate::support::manual::Page;
 
-const PAGE: &str = include_str!("../../docs/crash-points.md");
+const PAGE: Page<'_> = Page(include_str!("../../docs/crash-points.md"));
 const START: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 /// Two disk calls.
 const LOAD: &str = "exec s1 \"sh -c 'echo a > {data}/1.log'\"\n";
@@ -56,10 +57,6 @@ impl Project {
     }
 }
 
-fn block(language: &str) -> &'static str {
-    PAGE.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0
-}
-
 #[track_caller]
 fn assert_says(output: &Output, code: i32, text: &str) {
     let said = golden(output);
@@ -70,15 +67,16 @@ fn assert_says(output: &Output, code: i32, text: &str) {
 #[test]
 #[ignore = "slow"]
 fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
-    let project = Project::new(block("text"));
-    let shown = block("console").split_once('\n').unwrap().1;
+    let script = PAGE.block("text", "mv new");
+    let project = Project::new(script);
+    let shown = PAGE.block("console", "master crashes state.txt").split_once('\n').unwrap().1;
     for jobs in ["1", "3"] {
         assert_says(&project.crashes(&["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
     }
     let saved = shown.lines().find_map(|line| line.strip_prefix("  saved: ")).unwrap();
     assert_eq!(project.master(&[saved]).status.code(), Some(1));
     assert_eq!(project.master(&["state.txt"]).status.code(), Some(0));
-    let fixed = Project::new(&block("text").replace("mv new", "sync new; mv new"));
+    let fixed = Project::new(&script.replace("mv new", "sync new; mv new"));
     assert_says(&fixed.crashes(&["--torn"]), 0, "crash points: 12, failed: 0");
 }
 

@@ -19,6 +19,7 @@ use splitbrain_sim::cluster::Interruption;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill, python_interpreter};
+use crate::support::manual::Page;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -533,8 +534,7 @@ fn what_cannot_be_explored() {
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
 fn one_task_of_the_recipe_for_slurm_can_be_done_again() {
-    let recipe =
-        include_str!("../../docs/campaigns.md").split("```").nth(1).expect("a block").trim_start_matches("bash");
+    let recipe = Page(include_str!("../../docs/campaigns.md")).block("bash", "#SBATCH --array");
     let folder = tempfile::tempdir().expect("a folder");
     fs::create_dir(folder.path().join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");

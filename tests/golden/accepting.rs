@@ -9,8 +9,9 @@ use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::ending::{WaitingScript, until};
+use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL};
+use crate::support::waiting::wait_until;
 
 /// A small script that shows what its server holds.
 fn with_snapshot(name: &str) -> String {
@@ -171,7 +172,7 @@ fn runner_that_waits(folder: &Folder) -> (Flock<File>, Child) {
     let lock = Flock::lock(File::open(&path).unwrap(), FlockArg::LockExclusive).map_err(|(_, error)| error).unwrap();
     let runner = folder.command(&["--accept"]).spawn().unwrap();
     let descriptors = format!("/proc/{}/fd", runner.id());
-    until("the runner wants the lock", || {
+    wait_until("the runner wants the lock", || {
         let mut entries = std::fs::read_dir(&descriptors).unwrap();
         entries.any(|entry| entry.and_then(|entry| std::fs::read_link(entry.path())).is_ok_and(|target| target == path))
     });

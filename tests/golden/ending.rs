@@ -1,22 +1,9 @@
 //! How the runner ends before its time, and what it leaves: nothing.
 
 use std::fs;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use super::folder::Folder;
-
-/// The longest that anything may take.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Waits until it is so.
-pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !is_so() {
-        assert!(begin.elapsed() < PATIENCE, "never: {what}");
-        sleep(Duration::from_millis(5));
-    }
-}
+use crate::support::waiting::wait_until;
 
 /// A script whose server starts when it is told to, and a folder with nothing else.
 pub struct WaitingScript {
@@ -42,7 +29,7 @@ impl WaitingScript {
     }
 
     pub fn until_started(&self) {
-        until("the server is started", || self.folder.has("started"));
+        wait_until("the server is started", || self.folder.has("started"));
     }
 
     pub fn go_on(&self) {
@@ -51,7 +38,7 @@ impl WaitingScript {
 
     /// Waits until nothing is left of a runner that was killed.
     pub fn until_cleared(&self) {
-        until("no process and no file is left", || self.processes().is_empty() && !self.folder.has_temporary());
+        wait_until("no process and no file is left", || self.processes().is_empty() && !self.folder.has_temporary());
     }
 
     /// The processes in whose command line the folder stands.

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::folder::{Folder, SMALL};
+use crate::support::waiting::with_sufficient_limit;
 
 #[test]
 fn a_script_without_a_golden_is_new_until_it_is_accepted() {
@@ -166,17 +167,21 @@ fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
 fn a_run_that_hangs_ends_at_its_limit() {
     let folder = Folder::with(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
     for (option, status, words) in [
-        ("--step-limit", "node fault", "s0 did not finish handling an input within 1 s (--step-limit)"),
+        ("--step-limit", "node fault", "s0 did not finish handling an input within {} s (--step-limit)"),
         (
             "--wall-limit",
             "undecided",
-            "the run reached its limit of 1 s of real time (--wall-limit) while waiting for s0",
+            "the run reached its limit of {} s of real time (--wall-limit) while waiting for s0",
         ),
     ] {
-        let said = folder.test(&[option, "1"]).out;
+        let (seconds, said) = with_sufficient_limit("ok.txt --accept", |seconds| folder.test(&[option, seconds]).out);
+        let words = &words.replace("{}", seconds);
         assert!(said.contains(&format!("\n{status}: scripts/hangs.txt\n")) && said.contains(words), "{said}");
-        assert!(said.contains(&format!("  repeat: master -v {option} 1 scripts/hangs.txt\n")), "{said}");
-        assert!(said.contains(&format!("  accept: master test {option} 1 scripts/ok.txt --accept\n")), "{said}");
+        assert!(said.contains(&format!("  repeat: master -v {option} {seconds} scripts/hangs.txt\n")), "{said}");
+        assert!(
+            said.contains(&format!("  accept: master test {option} {seconds} scripts/ok.txt --accept\n")),
+            "{said}"
+        );
     }
 }
 

@@ -7,11 +7,11 @@
 use std::fs;
 use std::process::Output;
 use std::thread;
-use std::time::Duration;
 
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
+use crate::support::waiting::wait_until;
 
 /// A script in which the node under test is s0. The put is its second step.
 const PUT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\n";
@@ -88,18 +88,6 @@ fn processes_with(words: &[&str]) -> Vec<Vec<String>> {
 fn is_anything_left(master: i32, mark: &str) -> bool {
     let is_there = |words: &[&str]| !processes_with(words).is_empty();
     is_there(&["--parent", &master.to_string()]) || is_there(&[mark]) || is_there(&[&format!("mark={mark}")])
-}
-
-/// Waits until a condition holds, for at most ten seconds.
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    const GLANCE: Duration = Duration::from_millis(2);
-    for _ in 0..5_000 {
-        if holds() {
-            return;
-        }
-        thread::sleep(GLANCE);
-    }
-    panic!("not within ten seconds: {what}");
 }
 
 // Lines that are no messages.

@@ -15,6 +15,8 @@ use test_needs::needs;
 
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
+use crate::support::manual::Page;
+use crate::support::waiting::with_sufficient_limit;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -668,9 +670,8 @@ fn a_program_is_told_which_server_it_is() {
 #[test]
 fn the_documentation_shows_what_really_is_on_the_pipes() {
     let documentation = read("docs/node-protocol.md");
-    let example = documentation.split("\n## A worked example\n").nth(1).expect("the heading");
-    let mut fences = example.split("```").skip(1).step_by(2).map(|fence| fence.split_once('\n').expect("a line").1);
-    let (script, lines) = (fences.next().expect("the script"), fences.next().expect("the lines"));
+    let page = Page(&documentation);
+    let (script, lines) = (page.block("text", "^joinServer"), page.block("text", "^> {"));
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("lines");
     let words = ["sh", "tests/nodes/record.sh", SERVER, file.to_str().expect("a path in UTF-8")];
@@ -685,7 +686,7 @@ fn the_documentation_shows_what_really_is_on_the_pipes() {
 #[test]
 fn the_documentation_begins_with_a_server_that_works() {
     let documentation = read("docs/node-protocol.md");
-    let server = documentation.split("```python\n").nth(1).expect("the server").split("```").next().expect("its end");
+    let server = Page(&documentation).block("python", "def send");
     let folder = tempfile::tempdir().expect("a folder");
     let program = folder.path().join("server.py");
     fs::write(&program, server).expect("it is written");
@@ -766,9 +767,15 @@ fn how_a_node_fails_is_said() {
     let given = "s0 did not finish handling an input within 1 s (--step-limit)\n  input: {\"src\":\"master\"";
     run_with(&["--step-limit", "1"], &silent).assert(3, given);
     let half = run_line(&["sh", "-c", "read -r line; printf '{}'; read -r line"]) + "joinServer 0\n";
-    let half = run_with(&["--step-limit", "1"], &half);
-    half.assert(3, "s0 wrote an incomplete line");
-    assert!(!half.err.contains("it wrote no output"), "{half:?}");
+    let (_, half) = with_sufficient_limit("s0 wrote an incomplete line", |seconds| fails_at_step_limit(seconds, &half));
+    assert!(!half.contains("it wrote no output"), "{half}");
+}
+
+/// Returns the output of a run in which a node must fail.
+fn fails_at_step_limit(seconds: &str, script: &str) -> String {
+    let run = run_with(&["--step-limit", seconds], script);
+    assert_eq!(run.code, Some(3), "{run:?}");
+    run.golden
 }
 
 #[test]
@@ -785,7 +792,8 @@ fn a_search_has_a_step_limit_too() {
 fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk() {
     let silent = run_line(&["sleep", "600"]);
     let script = format!("joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n{silent}joinServer 2\n");
-    run_with(&["--step-limit", "1"], &script).assert(3, "s2 did not finish handling an input within 1 s");
+    let (seconds, said) = with_sufficient_limit("joinServer 2", |seconds| fails_at_step_limit(seconds, &script));
+    assert!(said.contains(&format!("s2 did not finish handling an input within {seconds} s")), "{said}");
 }
 
 #[test]

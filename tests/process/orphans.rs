@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::thread::{self, sleep};
+use std::thread;
 use std::time::Duration;
 use std::{fs, process};
 
@@ -16,13 +16,10 @@ use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;
 
 use crate::support::binary::{Run, golden, kill};
+use crate::support::waiting::{holds_within, wait_until};
 
 /// How long processes may take to end after the master was killed.
-const DEATH_WALL_LIMIT: Duration = Duration::from_secs(1);
-/// The longest time for everything else.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// The interval at which a condition is checked again.
-const GLANCE: Duration = Duration::from_millis(5);
+const DEATH_WALL_LIMIT: Duration = Duration::from_secs(5);
 
 /// A run that has started all its nodes, and has not ended.
 struct Midway {
@@ -76,12 +73,7 @@ impl Midway {
         let _held_open: Vec<_> = self.cluster.known.keys().filter_map(|&process| hold_input_open(process)).collect();
         kill(self.cluster.master, "KILL");
         assert_eq!(self.run.end().status.code(), None);
-        for _ in 0..DEATH_WALL_LIMIT.as_millis() / GLANCE.as_millis() {
-            if self.cluster.left().is_empty() {
-                return;
-            }
-            sleep(GLANCE);
-        }
+        holds_within(DEATH_WALL_LIMIT, || self.cluster.left().is_empty());
         self.cluster.assert_nothing_left();
     }
 
@@ -133,16 +125,6 @@ fn mark(node: &str) -> String {
 /// everything.
 fn run_line(node: &str, mark: &str, file: &Path) -> String {
     format!("run \"sh tests/nodes/{node}.sh {mark} '{}'\"\n", file.display())
-}
-
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..PATIENCE.as_millis() / GLANCE.as_millis() {
-        if holds() {
-            return;
-        }
-        sleep(GLANCE);
-    }
-    panic!("not within {PATIENCE:?}: {what}");
 }
 
 fn processes() -> impl Iterator<Item = i32> {

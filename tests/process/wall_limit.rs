@@ -2,17 +2,16 @@
 //! nothing behind.
 
 use std::process::Stdio;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::waiting::{wait_for, with_sufficient_limit};
 
 /// A script that runs for much longer than the limit.
 const LONG: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 x 1\nwait 900000s\n";
 
-/// Returns what `master` prints with a limit of one second.
-fn limited(arguments: &[&str], script: &str) -> String {
-    let output = Run::start(&[arguments, &["--wall-limit", "1"]].concat(), script).end();
+/// Returns what `master` prints when it reaches a limit.
+fn limited(seconds: &str, arguments: &[&str], script: &str) -> String {
+    let output = Run::start(&[arguments, &["--wall-limit", seconds]].concat(), script).end();
     assert_eq!(output.status.code(), Some(5), "{}", golden(&output));
     golden(&output)
 }
@@ -20,20 +19,19 @@ fn limited(arguments: &[&str], script: &str) -> String {
 #[test]
 fn a_long_run_ends_and_says_what_it_was_at() {
     for place in [&[][..], &["--in-process"]] {
-        let said = limited(place, LONG);
-        assert!(
-            said.contains(
-                "error: the run reached its limit of 1 s of real time (--wall-limit); raise the limit, or use -v to \
-                 see what is slow\n  while executing standard input:3: wait 900000s\n"
-            ),
-            "{said}"
+        let (seconds, said) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, place, LONG));
+        let expected = format!(
+            "error: the run reached its limit of {seconds} s of real time (--wall-limit); raise the limit, or use -v \
+             to see what is slow\n  while executing standard input:3: wait 900000s\n"
         );
+        assert!(said.contains(&expected), "{said}");
     }
 }
 
 #[test]
 fn a_node_that_hangs_is_named() {
-    let said = limited(&[], "run \"sh tests/nodes/mute.sh\"\njoinServer 0\n");
+    let script = "run \"sh tests/nodes/mute.sh\"\njoinServer 0\n";
+    let (_, said) = with_sufficient_limit("waiting for s0", |seconds| limited(seconds, &[], script));
     assert!(
         said.contains(
             "of real time (--wall-limit) while waiting for s0; use --step-limit to stop a hung node sooner and see \
@@ -46,8 +44,10 @@ fn a_node_that_hangs_is_named() {
 /// The limit applies to each run separately.
 #[test]
 fn each_run_of_a_comparison_has_its_time() {
-    let said = limited(&["compare", "--protocols", "raft,multi-paxos"], LONG);
-    assert_eq!(said.matches(":3: wait 900000s\n").count(), 2, "{said}");
+    with_sufficient_limit("2 runs reached the last line", |seconds| {
+        let said = limited(seconds, &["compare", "--protocols", "raft,multi-paxos"], LONG);
+        format!("{} runs reached the last line:\n{said}", said.matches(":3: wait 900000s\n").count())
+    });
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_replay_ends_too() {
     let script = format!("run \"sh {}\"\njoinServer 0\n", at("once.sh"));
     let output = Run::start(&["--out", &at("record")], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    let said = limited(&["replay", &at("record")], "");
+    let said = limited("1", &["replay", &at("record")], "");
     assert!(said.contains("the run reached its limit of 1 s of real time"), "{said}");
 }
 
@@ -74,14 +74,7 @@ fn a_master_whose_output_nobody_reads_ends() {
     let mut command = master_in(folder.path());
     command.args(["-v", "--in-process", "--wall-limit", "1"]).arg(&script).env("TMPDIR", folder.path());
     let mut master = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("master starts");
-    let begin = Instant::now();
-    let status = loop {
-        if let Some(status) = master.try_wait().expect("master is our child") {
-            break status;
-        }
-        assert!(begin.elapsed() < Duration::from_secs(60), "it waits for ever");
-        sleep(Duration::from_millis(20));
-    };
+    let status = wait_for("master exits", || master.try_wait().expect("master is our child"));
     assert_eq!(status.code(), Some(5));
     assert_eq!(folder.path().read_dir().expect("our own folder").count(), 1, "its record goes with it");
 }

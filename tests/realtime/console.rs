@@ -5,19 +5,29 @@
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::process::{Command, Stdio};
-use std::sync::mpsc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::Duration;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_sim::experiment::ShownState;
 use splitbrain_standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::waiting::wait_until;
 
-/// Runs the console of server 1, which prints the command that each line stands for. The answer to `printQueue` comes
-/// late, while the next line is typed.
+/// Runs the console of server 1, which prints the command that each line stands for. `printQueue` and `failProcess`
+/// take effect only after SIGUSR1, so that a test chooses what the terminal shows by then.
 fn the_console() -> ! {
+    let signaled = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGUSR1, Arc::clone(&signaled)).unwrap();
+    let after_signal = move |action: Box<dyn FnOnce() + Send>| {
+        let signaled = Arc::clone(&signaled);
+        thread::spawn(move || {
+            wait_until("SIGUSR1 arrives", || signaled.load(Ordering::Relaxed));
+            action();
+        });
+    };
     let servers = [1, 2, 3].map(NodeName::server);
     let mut orders = ConsoleReader::new(servers[0], &servers);
     let OpenedInput { lines, printer, terminal } = InputLines::open(&orders.typing(), "server").unwrap();
@@ -30,14 +40,18 @@ fn the_console() -> ! {
             ConsoleInput::Line { number, text: Ok(text) } => match orders.read(number, &text) {
                 Ok(Some(ConsoleCommand::Show(ShownState::Queue))) => {
                     let late = answer.clone();
-                    thread::spawn(move || {
-                        thread::sleep(Duration::from_millis(300));
-                        (1..=5).for_each(|count| late.answer(&format!("late {count}")).unwrap());
+                    after_signal(Box::new(move || {
+                        for count in 1..=5 {
+                            late.answer(&format!("late {count}")).unwrap();
+                        }
                         late.remark("a late remark");
-                    });
+                    }));
                 }
                 // The exit codes tell the tests how the console has ended.
-                Ok(Some(ConsoleCommand::Fail)) => left.send(3).unwrap(),
+                Ok(Some(ConsoleCommand::Fail)) => {
+                    let left = left.clone();
+                    after_signal(Box::new(move || left.send(3).unwrap()));
+                }
                 Ok(Some(ConsoleCommand::Leave)) => {
                     left.send(0).unwrap();
                     return ControlFlow::Break(());
@@ -54,10 +68,6 @@ fn the_console() -> ! {
     };
     lines.on_a_thread(take).unwrap();
     let code = leave.recv().unwrap();
-    if code == 3 {
-        // The process must end while the prompt for the next line is shown.
-        thread::sleep(Duration::from_millis(300));
-    }
     terminal.restore();
     std::process::exit(code);
 }
@@ -144,6 +154,8 @@ fn on_a_terminal_what_comes_late_stands_above_the_prompt() {
     seen.press("printQueue\r");
     seen.wait_for("server 1> ");
     seen.press("print de");
+    seen.wait_for("print de");
+    seen.signal("USR1");
     for late in ["late 1\r\n", "late 2\r\n", "late 5\r\n", "a late remark\r\n"] {
         seen.wait_for(late);
     }
@@ -170,6 +182,7 @@ fn the_terminal_is_in_its_ordinary_mode_after_a_crash_at_the_prompt() {
     assert!(!seen.terminal.is_ordinary(), "the line editor has not taken the terminal");
     seen.press("failProcess\r");
     seen.wait_for("server 1> ");
+    seen.signal("USR1");
     seen.assert_left(3);
 }
 

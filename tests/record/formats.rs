@@ -6,6 +6,7 @@ use serde_json::Value;
 use splitbrain_core::base::{ClockRate, Offset, Span};
 
 use super::{Place, Record, assert_golden, scripts};
+use crate::support::manual::Page;
 
 /// Something of every kind that a small run can have.
 const SMALL: &str = "seed 7\njoinServer 0\njoinServer 1\njoinClient 2 0\ndelay 0 1 5ms\nput 2 a 1\ncut 0 1\n\
@@ -25,14 +26,10 @@ fn the_history_of_a_small_run() {
 #[test]
 fn the_documentation_shows_lines_of_a_real_run() {
     let documentation = read_documentation();
-    let fences = |language: &str| {
-        let begin = format!("```{language}\n");
-        let fences = documentation.split(&begin).skip(1).map(|rest| rest.split("```").next().expect("its end"));
-        fences.collect::<Vec<_>>()
-    };
-    let record = Place::new().record("out", &[], fences("text")[0], 0);
+    let page = Page(&documentation);
+    let record = Place::new().record("out", &[], page.block("text", "^cluster"), 0);
     let real: Vec<_> = record.text("trace.jsonl").lines().chain(record.text("history.jsonl").lines()).collect();
-    let shown: Vec<_> = fences("json").into_iter().flat_map(str::lines).collect();
+    let shown: Vec<_> = page.blocks("json").into_iter().flat_map(str::lines).collect();
     assert!(shown.len() > 15);
     for line in shown {
         assert!(real.contains(&line), "no such line: {line}");

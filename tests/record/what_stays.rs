@@ -10,6 +10,7 @@ use test_needs::needs;
 
 use super::{Place, Record, assert_golden};
 use crate::support::binary::{Run, golden, kill, master_in, record_of};
+use crate::support::waiting::wait_until;
 
 const SCRIPT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
 /// Its run ends with exit code 3.
@@ -287,9 +288,7 @@ fn an_interrupted_run_keeps_a_chosen_folder() {
     let silent = "joinServer 0\nrun \"sh -c 'echo waits >&2; exec sleep 600'\"\njoinServer 1\n";
     let run = Run::start_in(place.0.path(), &["--out", "out"], silent);
     let log = place.path("out/nodes/s1/log");
-    while fs::read_to_string(&log).unwrap_or_default().is_empty() {
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
+    wait_until("s1 has started", || !fs::read_to_string(&log).unwrap_or_default().is_empty());
     kill(run.process(), "INT");
     assert_eq!(run.end().status.code(), Some(130));
     let record = Record::read(&place.path("out"));

@@ -4,10 +4,10 @@
 mod accounts;
 
 use std::fs;
-use std::thread;
-use std::time::Duration;
 
 use crate::support::binary::{Run, golden, kill};
+use crate::support::manual::Page;
+use crate::support::waiting::wait_until;
 use serde_json::Value;
 
 /// Returns what `master compare` prints for a script.
@@ -52,7 +52,7 @@ fn a_small_script_under_consensus() {
 #[test]
 fn the_page_shows_what_is_printed() {
     let page = include_str!("../../docs/comparing.md");
-    let script = page.split("```\n").nth(1).expect("a script");
+    let script = Page(page).block("", "isolate s3");
     let said = compared(&["--protocols", "multi-paxos,gossip"], script);
     let table = said.split("stdout:\n").nth(1).expect("a table");
     let head: String = table.split_inclusive('\n').take(7).collect();
@@ -217,9 +217,7 @@ fn an_interrupted_comparison_prints_no_table_and_leaves_nothing_behind() {
     let run = Run::start(&["compare", "--protocols", "multi-paxos,gossip"], script);
     let process = run.process();
     let children = format!("/proc/{process}/task/{process}/children");
-    while fs::read_to_string(&children).is_ok_and(|children| children.is_empty()) {
-        thread::sleep(Duration::from_millis(10));
-    }
+    wait_until("a node starts", || !fs::read_to_string(&children).is_ok_and(|children| children.is_empty()));
     kill(process, "TERM");
     let told = golden(&run.end());
     // The signal may arrive while nodes are being started, or later.

@@ -7,25 +7,21 @@ use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::process::Command;
-use std::thread::sleep;
-use std::time::Duration;
 
 use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
+use crate::support::manual::Page;
+use crate::support::ports::Ports;
+use crate::support::waiting::{TIMEOUT, holds_within};
 
-/// Returns the code blocks in this language from `docs/any-program.md`.
-fn blocks(language: &str) -> Vec<String> {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/any-program.md")).expect("the page");
-    let begin = format!("```{language}\n");
-    page.split(&begin).skip(1).map(|block| block.split("```").next().expect("a block").to_owned()).collect()
-}
+const PAGE: Page<'_> = Page(include_str!("../../docs/any-program.md"));
 
 /// Returns a folder with the server of the documentation.
 fn folder() -> TempDir {
     let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("kv.py"), &blocks("python")[0]).expect("it can be written");
+    fs::write(folder.path().join("kv.py"), PAGE.block("python", "socketserver")).expect("it can be written");
     folder
 }
 
@@ -34,14 +30,13 @@ fn folder() -> TempDir {
 #[ignore = "slow"]
 fn the_page_shows_what_a_server_with_sockets_does() {
     let folder = folder();
-    fs::write(folder.path().join("kv.txt"), &blocks("text")[0]).expect("it can be written");
+    fs::write(folder.path().join("kv.txt"), PAGE.block("text", "replicas agree")).expect("it can be written");
     let output = Run::start_in(folder.path(), &["--connections", "kv.txt"], "").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     let (printed, reported) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     let finding = reported.lines().find(|line| line.starts_with("failed: ")).expect("a finding");
-    let pages = blocks("console");
-    assert_eq!(format!("$ master kv.txt\n{printed}{finding}\n"), pages[0]);
-    let connections = pages[1].lines().skip(1).filter(|line| *line != "...");
+    assert_eq!(format!("$ master kv.txt\n{printed}{finding}\n"), PAGE.block("console", "master kv.txt"));
+    let connections = PAGE.block("console", "--connections").lines().skip(1).filter(|line| *line != "...");
     let missing: Vec<_> = connections.filter(|line| !reported.lines().any(|reported| reported == *line)).collect();
     assert!(missing.is_empty(), "{missing:?} in {reported}");
 }
@@ -109,7 +104,7 @@ fn every_fault_reaches_redis() {
 #[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn every_fault_reaches_etcd() {
-    let script = &blocks("text")[3];
+    let script = PAGE.block("text", "etcdctl");
     let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
     let folder = tempfile::tempdir().expect("a folder");
@@ -260,7 +255,7 @@ kill s1
 #[test]
 #[ignore = "slow"]
 fn redis_loses_an_acknowledged_write() {
-    let output = Run::start(&[], blocks("text")[2].as_str()).end();
+    let output = Run::start(&[], PAGE.block("text", "replicaof")).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
@@ -275,14 +270,14 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 #[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
-    let output = Run::start(&[], blocks("text")[3].as_str()).end();
+    let output = Run::start(&[], PAGE.block("text", "etcdctl")).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
 #[needs(etcd, namespaces, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let output = Run::start(&[], blocks("text")[4].as_str()).end();
+    let output = Run::start(&[], PAGE.block("text", "gateway=etcd")).end();
     assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
 }
 
@@ -291,7 +286,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 #[test]
 #[ignore = "slow"]
 fn the_answers_of_a_store_that_copies_once_are_not() {
-    let output = Run::start_in(folder().path(), &[], blocks("text")[5].as_str()).end();
+    let output = Run::start_in(folder().path(), &[], PAGE.block("text", " read=")).end();
     let said = golden(&output);
     assert!(said.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{said}");
     assert!(said.contains("key 0 is not linearizable"), "{said}");
@@ -365,13 +360,7 @@ kill s1
 restart s1 within 500ms
 joinServer 3 within 200ms
 "#;
-    // By the wall clock this would take half a minute.
-    if matches!(
-        Run::start(&["--time", "virtual"], "run \"sleep 60\" network=ip\ncluster servers=1\n").end().status.code(),
-        Some(0)
-    ) {
-        insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
-    }
+    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
 /// Messages of earlier incarnations do not make a server ready. After the finding, later commands do not wait for it.
@@ -456,8 +445,8 @@ cluster servers=2
 fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
     let service = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = service.local_addr().expect("it has one").port();
-    let closed =
-        TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a free port").port();
+    let reserved = Ports::reserve(1);
+    let closed = reserved.first;
     std::thread::spawn(move || {
         while let Ok((mut connection, _)) = service.accept() {
             let _ = connection.write_all(b"from outside\n");
@@ -636,14 +625,7 @@ fn ends_with_the_master(mark: &str, time: &str, command: &str) {
         let found = Command::new("pgrep").arg("-fc").arg(processes).output().expect("pgrep");
         String::from_utf8_lossy(&found.stdout).trim().parse::<usize>().expect("a count")
     };
-    let becomes = |wanted: usize| {
-        (0..500).any(|_| {
-            count() == wanted || {
-                sleep(Duration::from_millis(20));
-                false
-            }
-        })
-    };
+    let becomes = |wanted: usize| holds_within(TIMEOUT, || count() == wanted);
     assert!(becomes(3), "{} processes run", count());
     kill(run.process(), "KILL");
     assert!(becomes(0), "{} processes are left", count());

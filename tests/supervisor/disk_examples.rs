@@ -9,8 +9,9 @@ use test_needs::needs;
 
 use super::setup::stdout_of;
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::manual::Page;
 
-const PAGE: &str = include_str!("../../docs/first-crash-bug.md");
+const PAGE: Page<'_> = Page(include_str!("../../docs/first-crash-bug.md"));
 
 /// Returns a `PATH` with Debian's servers, and with Debian's Python first, which has the packaged modules.
 fn debian_path() -> String {
@@ -75,12 +76,6 @@ fn postgres_needs_synchronous_commits() {
     assert_passes_until_changed("postgres.txt", ("commit=on", "commit=off"), "found the output \"6 rows lost\"");
 }
 
-/// Returns the page's code blocks in this language.
-fn blocks(language: &str) -> Vec<&'static str> {
-    let start = format!("```{language}\n");
-    PAGE.split(start.as_str()).skip(1).map(|block| block.split("```").next().unwrap()).collect()
-}
-
 /// Runs the command in the first line of a `console` block, and asserts that it prints the other lines.
 #[track_caller]
 fn assert_prints(directory: &Path, block: &str, code: i32) {
@@ -99,17 +94,17 @@ fn assert_prints(directory: &Path, block: &str, code: i32) {
 #[ignore = "slow"]
 fn the_tutorial_finds_two_bugs_and_fixes_them() {
     let directory = tempfile::tempdir().unwrap();
-    let (directory, python, console) = (directory.path(), blocks("python"), blocks("console"));
-    let program = python[0];
+    let directory = directory.path();
+    let program = PAGE.block("python", "def load");
     let first_save = &program[program.find("def save").unwrap()..program.find("def put").unwrap()];
     let use_save = |save: &str| fs::write(directory.join("store.py"), program.replace(first_save, save)).unwrap();
-    fs::write(directory.join("store.txt"), blocks("text")[0]).unwrap();
+    fs::write(directory.join("store.txt"), PAGE.block("text", "store.py")).unwrap();
 
     use_save(first_save);
-    assert_prints(directory, console[0], 1);
-    use_save(python[1]);
+    assert_prints(directory, PAGE.block("console", "master store.txt"), 1);
+    use_save(PAGE.block("python", "os.fsync(file.fileno())$"));
     stdout_of(&run(directory, &["store.txt"], ""));
-    assert_prints(directory, console[1], 1);
-    use_save(python[2]);
-    assert_prints(directory, console[2], 0);
+    assert_prints(directory, PAGE.block("console", "master crashes store.txt\n"), 1);
+    use_save(PAGE.block("python", "os.rename"));
+    assert_prints(directory, PAGE.block("console", "--torn"), 0);
 }

@@ -5,4 +5,7 @@ pub mod consensus;
 pub mod files;
 pub mod generated;
 pub mod in_memory;
+pub mod manual;
+pub mod ports;
 pub mod pseudo_terminal;
+pub mod waiting;

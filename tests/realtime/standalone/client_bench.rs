@@ -6,7 +6,8 @@ use std::process::{Command, Output};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::harness::{Cluster, Console, Plan, ended, eventually};
+use super::harness::{Cluster, Console, Plan, ended};
+use crate::support::waiting::wait_until;
 
 const PAXOS: &str = "multi-paxos";
 
@@ -91,7 +92,7 @@ fn an_interrupted_load_prints_what_there_was() {
     let mut cluster = Cluster::of_three(PAXOS);
     let before = cluster.depth(1);
     let command = cluster.client_command(&["bench", "--duration", "100s", "--clients", "4", "--format", "json"]);
-    let report = interrupted(command, |_| eventually("operations are decided", || cluster.depth(1) > before + 50));
+    let report = interrupted(command, |_| wait_until("operations are decided", || cluster.depth(1) > before + 50));
     assert!(report["operations"].as_u64() > Some(20), "{report}");
     assert_eq!(report["errors"], 0);
     cluster.assert_all_run();
@@ -110,12 +111,12 @@ fn the_page_of_a_load_shows_the_lost_leader_and_the_next() {
     let command = cluster.client_command(&[&arguments[..], &[file.to_str().unwrap()]].concat());
     let (mut old, mut new) = (0, 0);
     let report = interrupted(command, |_| {
-        eventually("operations are decided", || cluster.depth(1) > before + 50);
+        wait_until("operations are decided", || cluster.depth(1) > before + 50);
         old = cluster.leader();
         cluster.kill(old);
         new = cluster.leader();
         let before = cluster.depth(new);
-        eventually("operations are decided again", || cluster.depth(new) > before + 200);
+        wait_until("operations are decided again", || cluster.depth(new) > before + 200);
     });
     let page = fs::read_to_string(&file).unwrap();
     let operations = format!("<dt>operations</dt><dd>{}</dd>", report["operations"]);

@@ -1,6 +1,7 @@
 //! Servers under gossip make their stores equal by themselves.
 
-use super::harness::{Cluster, eventually};
+use super::harness::Cluster;
+use crate::support::waiting::wait_until;
 
 fn start() -> Cluster {
     Cluster::of_three("gossip")
@@ -14,7 +15,7 @@ fn at(cluster: &Cluster, server: u32, lines: &str) -> Vec<String> {
 fn assert_equal_soon(cluster: &mut Cluster, expected: &[&str]) {
     let expected: Vec<_> = expected.iter().map(|line| (*line).to_owned()).collect();
     for id in 1..=3 {
-        eventually(&format!("server {id} holds {expected:?}"), || cluster.store(id) == expected);
+        wait_until(&format!("server {id} holds {expected:?}"), || cluster.store(id) == expected);
     }
 }
 
@@ -47,7 +48,7 @@ fn nobody_leads_and_no_request_waits() {
     let nothing = "nothing to show: gossip servers do not keep this kind of state";
     for (line, count) in [("printQueue", 1), ("printLog", 2), ("printRole", 3)] {
         assert!(cluster.ask(1, line).is_empty());
-        eventually(&format!("{line} shows nothing"), || {
+        wait_until(&format!("{line} shows nothing"), || {
             cluster.server(1).remarks().iter().filter(|remark| *remark == nothing).count() == count
         });
     }
@@ -71,7 +72,7 @@ fn stores_that_grew_apart_are_equal_when_the_link_is_mended() {
     cluster.server(3).wait_for_remark("has cut the link s2 s3");
     assert_eq!(at(&cluster, 1, "put 'a' 'one'\nput 'both' 'one'\n"), ["success"; 2]);
     assert_eq!(at(&cluster, 3, "put 'b' 'three'\nput 'both' 'three'\nput 'both' 'last'\n"), ["success"; 3]);
-    eventually("server 2 has it", || cluster.store(2) == ["a:one", "both:one", "first:1"]);
+    wait_until("server 2 has it", || cluster.store(2) == ["a:one", "both:one", "first:1"]);
     assert_eq!(cluster.store(3), ["b:three", "both:last", "first:1"]);
     cluster.ask(3, "fixLink 1");
     cluster.ask(3, "fixLink 2");

@@ -1,6 +1,7 @@
 //! Links are cut and mended at consoles.
 
-use super::harness::{Cluster, Load, Plan, check, eventually, under_both};
+use super::harness::{Cluster, Load, Plan, check, under_both};
+use crate::support::waiting::wait_until;
 
 /// The leader is cut off, so that the others have to elect one of them.
 #[test]
@@ -16,7 +17,7 @@ fn a_majority_goes_on_without_a_leader_that_is_cut_off_which_catches_up_afterwar
         let port = cluster.port(off);
         cluster.ask(other, &format!("failLink({other}, {port})"));
         let broken_at = |cluster: &mut Cluster, server: u32, expected: &[String]| {
-            eventually(&format!("broken links of {server}"), || cluster.ask(server, "print brokenLinks") == expected);
+            wait_until(&format!("broken links of {server}"), || cluster.ask(server, "print brokenLinks") == expected);
         };
         broken_at(&mut cluster, off, &[format!("s{off} s{one}"), format!("s{off} s{other}")]);
         broken_at(&mut cluster, one, &[format!("s{one} s{off}")]);
@@ -45,9 +46,9 @@ fn a_link_stays_cut_when_one_end_is_started_again() {
     cluster.ask(3, "failLink 1");
     cluster.kill(1);
     cluster.start(1);
-    eventually("a link that is cut", || cluster.ask(1, "print brokenLinks") == ["s1 s3"]);
+    wait_until("a link that is cut", || cluster.ask(1, "print brokenLinks") == ["s1 s3"]);
     cluster.ask(1, "c");
-    eventually("a link that is mended", || cluster.ask(3, "print brokenLinks").is_empty());
+    wait_until("a link that is mended", || cluster.ask(3, "print brokenLinks").is_empty());
 }
 
 /// Of five servers two are cut off: they decide nothing, and the three others do.

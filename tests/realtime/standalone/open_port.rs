@@ -18,11 +18,12 @@ use splitbrain_protocols::raft::messages::{Append, LogPosition, RaftEntry, RaftM
 use splitbrain_realtime::bounds;
 use splitbrain_realtime::founding::{DiskNumber, DiskStanding, Founding};
 
+use super::harness::Cluster;
 use super::harness::wire::{
     Asked, Frame, Introduction, Link, Status, assert_closed, connect, has_more_within, hear, hear_bytes, introduced,
     say,
 };
-use super::harness::{Cluster, PATIENCE, eventually};
+use crate::support::waiting::{TIMEOUT, wait_until};
 
 /// The memory that a server may use under an ordinary load, in KiB. Measured: some 20 MiB.
 const ORDINARY_KIB: u64 = 96 * 1024;
@@ -83,7 +84,7 @@ fn get(sequence: u64, key: &str) -> Frame {
 /// must: a server that loses the lead, as on a busy machine, forgets its requests.
 #[track_caller]
 fn assert_answered(stream: &mut TcpStream, sequence: u64, request: &[u8]) {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     while !is_answered(stream, sequence) {
         assert!(Instant::now() < until, "request {sequence} is not answered");
         say(stream, request);
@@ -262,7 +263,7 @@ fn the_longest_request_is_answered_also_right_behind_the_introduction() {
         assert_answered(stream, 1, &request);
     }
     for server in 1..=3 {
-        eventually(&format!("server {server} holds them"), || cluster.depth(server) >= before + 12);
+        wait_until(&format!("server {server} holds them"), || cluster.depth(server) >= before + 12);
     }
     // The chain holds 13 of these requests, in memory, too.
     assert_serves(&mut cluster, BACKLOG_KIB);
@@ -383,7 +384,7 @@ fn who_says_that_he_is_a_server_is_closed_for_garbage_and_for_numbers_that_none_
         cluster.start(3);
         assert_serves(&mut cluster, ORDINARY_KIB);
         let depth = cluster.depth(1);
-        eventually("server 3 is with the others again", || cluster.depth(3) >= depth);
+        wait_until("server 3 is with the others again", || cluster.depth(3) >= depth);
     }
 }
 
@@ -411,7 +412,7 @@ fn who_claims_to_lead_and_sends_what_makes_no_log_ends_no_server() {
     assert_serves(&mut cluster, ORDINARY_KIB);
     cluster.start(3);
     let depth = cluster.depth(1);
-    eventually("server 3 is with the others again", || cluster.depth(3) >= depth);
+    wait_until("server 3 is with the others again", || cluster.depth(3) >= depth);
 }
 
 /// A few bytes ask for as much of the log as fits into a message.
@@ -490,7 +491,7 @@ fn a_client_that_names_the_greatest_clock_ends_no_server_of_gossip() {
     assert_eq!(cluster.answers(6, "get 'far'\nget 'first'\n")[0], "out");
     cluster.kill(2);
     cluster.start(2);
-    eventually("it comes back with what it kept", || cluster.store(2).contains(&"far:out".to_owned()));
+    wait_until("it comes back with what it kept", || cluster.store(2).contains(&"far:out".to_owned()));
     cluster.assert_all_run();
 }
 

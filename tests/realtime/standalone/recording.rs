@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use super::harness::{Cluster, Plan, ended, eventually};
+use super::harness::{Cluster, Plan, ended};
 use crate::sim::recordings::{self, difference, with_line};
+use crate::support::waiting::wait_until;
 
 fn replay(file: &Path) -> Output {
     let folder = file.parent().expect("it is in a folder");
@@ -45,12 +46,12 @@ fn recorded(protocol: &'static str) -> (Cluster, u32) {
     assert_eq!(client(&cluster, 1, "put 'a' 1\nput 'b' {'ü': -5}\nget 'a'\n"), "success\nsuccess\n1\n");
     let killed = if protocol == "gossip" { 2 } else { cluster.leader() };
     // Under gossip a value that another server took may arrive a little later.
-    eventually("it is there", || cluster.store(killed).len() == 2);
+    wait_until("it is there", || cluster.store(killed).len() == 2);
     cluster.kill(killed);
     let more = client(&cluster, 2, "put 'c' 'after'\nget 'c'\nget 'none'\n");
     assert_eq!(more, "success\nafter\nKEY_DOES_NOT_EXIST\n");
     cluster.start_with(killed, &["--record", "again.jsonl"]);
-    eventually("it has caught up", || cluster.store(killed).len() == 3);
+    wait_until("it has caught up", || cluster.store(killed).len() == 3);
     for id in 1..=3 {
         cluster.leave(id);
     }

@@ -6,7 +6,8 @@ use std::thread;
 use splitbrain_realtime::founding::{DiskNumber, DiskStanding};
 
 use super::harness::wire::{Introduction, say};
-use super::harness::{Cluster, Plan, check, eventually, under_both};
+use super::harness::{Cluster, Plan, check, under_both};
+use crate::support::waiting::wait_until;
 
 #[test]
 fn a_client_asks_the_server_to_which_it_is_reconnected_and_goes_on_without_it() {
@@ -58,7 +59,7 @@ fn who_is_nominated_leads() {
         assert_eq!(client.ask("put 'a' 1"), "success");
         cluster.equal_chains();
         let leads = |cluster: &mut Cluster, number: u32| {
-            eventually(&format!("server {number} leads"), || cluster.leader() == number);
+            wait_until(&format!("server {number} leads"), || cluster.leader() == number);
         };
         let first = cluster.leader();
         let second = first % 3 + 1;

@@ -3,7 +3,8 @@
 use std::fs;
 use std::process::Command;
 
-use super::harness::{Cluster, Plan, Relay, check, eventually, under_both};
+use super::harness::{Cluster, Plan, Relay, check, under_both};
+use crate::support::waiting::wait_until;
 
 #[test]
 #[ignore = "slow"]
@@ -37,7 +38,7 @@ fn a_connection_that_has_gone_silent_is_closed_and_opened_anew() {
         let why = "nothing was received for 5s";
         client.console.wait_for_remark(why);
         // Of two servers the one that notices first closes the connection, and the other is told of that.
-        eventually("a server notices", || {
+        wait_until("a server notices", || {
             (1..=3).any(|server| cluster.server(server).remarks().iter().any(|remark| remark.contains(why)))
         });
         assert_eq!(client.ask("get 'a'"), "3");

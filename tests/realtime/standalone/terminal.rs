@@ -1,8 +1,6 @@
 //! `server 1` and `client 1` on a terminal.
 
 use std::os::unix::process::ExitStatusExt as _;
-use std::thread;
-use std::time::Duration;
 
 use super::harness::{Cluster, Plan};
 use crate::support::pseudo_terminal::seen::Seen;
@@ -149,7 +147,7 @@ fn an_operation_that_waits_can_be_interrupted() {
         seen.press("put 'a' 1\r");
         seen.wait_for("\n");
         match is_told {
-            None => thread::sleep(Duration::from_millis(300)),
+            None => seen.wait_until_idle(),
             Some(text) => {
                 seen.wait_for(text);
                 seen.wait_for("client 1> ");

@@ -6,7 +6,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::harness::{Client, Cluster, Plan, eventually};
+use super::harness::{Client, Cluster, Plan};
+use crate::support::manual::Page;
+use crate::support::waiting::wait_until;
 
 /// One line of the tour, and its output on the page.
 #[derive(Debug)]
@@ -21,8 +23,8 @@ fn steps() -> Vec<Step> {
     let page = fs::read_to_string(path).expect("the page is there");
     let tour = page.split("\n## ").find(|section| section.starts_with("A guided tour")).expect("the section is there");
     let mut steps: Vec<Step> = Vec::new();
-    for block in tour.split("```console\n").skip(1) {
-        for line in block.split("```").next().expect("a block ends").lines() {
+    for block in Page(tour).blocks("console") {
+        for line in block.lines() {
             if line.starts_with("$ ") || line.contains("> ") && !line.starts_with(char::is_numeric) {
                 steps.push(Step { typed: line.to_owned(), printed: Vec::new() });
             } else {
@@ -92,7 +94,7 @@ impl Tour {
     fn ask_server(&mut self, number: u32, line: &str, printed: &[String]) {
         let expected: Vec<_> = printed.iter().filter(|line| !is_remark(line)).cloned().collect();
         let what = format!("{expected:?} behind `{line}` at server {number}");
-        eventually(&what, || self.cluster.ask(number, line) == expected);
+        wait_until(&what, || self.cluster.ask(number, line) == expected);
         self.answers.extend(expected);
     }
 

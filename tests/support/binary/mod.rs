@@ -11,10 +11,10 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::support::waiting::holds_within;
+
 /// The longest that any run under test may take: one that takes longer hangs.
 const BOUND: Duration = Duration::from_secs(300);
-/// How often it is looked at what is left of one that was killed.
-const GLANCE: Duration = Duration::from_millis(10);
 
 /// A run under way.
 pub struct Run {
@@ -114,12 +114,7 @@ pub fn assert_left(temporary: &Path, output: &Output) {
     let left = || within(temporary);
     if output.status.code().is_none() {
         // It was killed, and a process that outlives it does the rest.
-        for _ in 0..BOUND.as_millis() / GLANCE.as_millis() {
-            if left().is_empty() {
-                break;
-            }
-            thread::sleep(GLANCE);
-        }
+        holds_within(BOUND, || left().is_empty());
     }
     let left = left();
     match record_of(output) {

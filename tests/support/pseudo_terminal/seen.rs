@@ -1,19 +1,18 @@
 //! What a process shows on a pseudo-terminal of its own, as people see it. It is killed when it is dropped.
 
+use std::fs;
 use std::io::Read as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus};
 use std::sync::mpsc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tempfile::TempDir;
 
 use super::PseudoTerminal;
 use crate::support::binary::kill;
-
-/// How long a process may take to show what it is waited for. Generous: what takes so long hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::support::waiting::{TIMEOUT, wait_until};
 
 pub struct Seen {
     process: Child,
@@ -76,7 +75,7 @@ impl Seen {
     /// Waits until one of these is shown, and says which.
     #[track_caller]
     pub fn wait_for_one_of<'w>(&mut self, whats: &[&'w str]) -> &'w str {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let new = &self.text[self.at..];
             let found = whats.iter().filter_map(|what| Some((new.find(what)? + what.len(), *what))).min();
@@ -89,6 +88,26 @@ impl Seen {
                 Err(_) => panic!("none of {whats:?} comes behind {:?}", self.text),
             }
         }
+    }
+
+    /// Waits until all threads of the process are blocked, so that it has handled the input that it has read.
+    #[track_caller]
+    pub fn wait_until_idle(&self) {
+        let statuses = || -> Vec<_> {
+            let threads = fs::read_dir(format!("/proc/{}/task", self.process.id())).expect("it is our child");
+            let mut lines = Vec::new();
+            for thread in threads.flatten() {
+                let status = fs::read_to_string(thread.path().join("status")).unwrap_or_default();
+                let scheduling = status.lines().filter(|line| line.starts_with("State:") || line.contains("switches:"));
+                lines.push(scheduling.collect::<String>());
+            }
+            lines
+        };
+        // Equal counts of context switches show that no thread woke another while they were read.
+        wait_until("the process is idle", || {
+            let before = statuses();
+            before.iter().all(|status| status.contains("(sleeping)")) && before == statuses()
+        });
     }
 
     /// Sends a signal to the process.

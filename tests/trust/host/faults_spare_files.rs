@@ -6,6 +6,7 @@ use std::path::Path;
 use test_needs::needs;
 
 use super::{ORDINARY_USER, Workspace};
+use crate::support::waiting::wait_until;
 
 /// What must be true of a file after the run.
 #[derive(Clone, Copy, PartialEq)]
@@ -79,7 +80,9 @@ fn assert_spares_files(setpriv: &str, arguments: &[&str], script: &str) {
         elsewhere.give_to_ordinary_user();
     }
     // Birth times are only as exact as the kernel's tick.
-    std::thread::sleep(std::time::Duration::from_millis(20));
+    let file_time = || tempfile::tempfile().unwrap().metadata().unwrap().modified().unwrap();
+    let written = std::time::SystemTime::now();
+    wait_until("new files are younger than these", || file_time() > written);
     let outcome = workspace.master_under(setpriv, &[arguments, &["script.txt"]].concat());
     let context = format!("{setpriv} {arguments:?}\n{script}\n{}", outcome.text);
     assert!(matches!(outcome.code, Some(0 | 5)), "{context}");

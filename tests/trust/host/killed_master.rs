@@ -1,25 +1,18 @@
 //! `kill -9` of a command leaves no process of a build or a run.
 
+use std::fs;
 use std::process::Stdio;
-use std::time::Duration;
-use std::{fs, thread};
 
 use test_needs::needs;
 
 use super::{GRADE, MASTER, Workspace};
+use crate::support::waiting::{TIMEOUT, holds_within};
 
 /// Returns the processes whose command line is `sleep SECONDS`.
 fn sleepers(seconds: &str) -> usize {
     let processes = fs::read_dir("/proc").unwrap().flatten();
     let lines = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
     lines.filter(|line| *line == format!("sleep\0{seconds}\0").as_bytes()).count()
-}
-
-fn eventually(holds: impl Fn() -> bool) -> bool {
-    (0..2_000).any(|_| {
-        thread::sleep(Duration::from_millis(20));
-        holds()
-    })
 }
 
 #[needs(namespaces, setsid)]
@@ -43,10 +36,10 @@ fn no_process_outlives_a_killed_command() {
         let mut command = workspace.command(MASTER);
         let mut master =
             command.args(arguments).env_remove("CI").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let has_started = eventually(|| sleepers(&seconds) >= 2);
+        let has_started = holds_within(TIMEOUT, || sleepers(&seconds) >= 2);
         master.kill().unwrap();
         master.wait().unwrap();
         assert!(has_started, "{arguments:?} has not started the program");
-        assert!(eventually(|| sleepers(&seconds) == 0), "{arguments:?} has left processes");
+        assert!(holds_within(TIMEOUT, || sleepers(&seconds) == 0), "{arguments:?} has left processes");
     }
 }

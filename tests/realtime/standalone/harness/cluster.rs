@@ -9,40 +9,38 @@ use tempfile::TempDir;
 
 use super::client::Client;
 use super::console::{Console, ended};
-use super::plan::{Plan, free_ports};
+use super::plan::Plan;
+use crate::support::ports::Ports;
 
-/// How often other ports are tried, if another program takes one of them first.
-const ATTEMPTS: u32 = 10;
+/// The ports that a cluster reserves. Some tests name more servers than its plan has.
+const MAX_SERVERS: u16 = 9;
 
 pub struct Cluster {
     pub(super) plan: Plan,
     folder: TempDir,
-    /// Server i listens at this port + i.
-    pub(super) base: u16,
     /// The servers that run.
     servers: BTreeMap<u32, Console>,
+    /// Declared last, so that they are released after the servers have ended.
+    ports: Ports,
 }
-
-/// Another program listens at a port that was free before.
-#[derive(Debug)]
-struct PortTaken;
 
 impl Cluster {
     /// A cluster without running servers.
     pub fn planned(plan: Plan) -> Self {
         let folder = tempfile::tempdir().expect("there is room for temporary files");
-        Self { base: free_ports(plan.servers), plan, folder, servers: BTreeMap::new() }
+        Self { plan, folder, servers: BTreeMap::new(), ports: Ports::reserve(MAX_SERVERS) }
     }
 
     /// A cluster with all servers running.
     pub fn running(plan: &Plan) -> Self {
-        for _ in 0..ATTEMPTS {
-            let mut cluster = Self::planned(plan.clone());
-            if cluster.start_all().is_ok() {
-                return cluster;
-            }
+        let mut cluster = Self::planned(plan.clone());
+        for number in 1..=plan.servers {
+            cluster.spawn(number, cluster.server_command(&[&number.to_string()]));
         }
-        panic!("in {ATTEMPTS} attempts no ports were free");
+        for server in cluster.servers.values() {
+            wait_until_it_listens(server);
+        }
+        cluster
     }
 
     /// Three servers with ports in a row that have been founded, and answer.
@@ -64,15 +62,7 @@ impl Cluster {
 
     /// Where a server listens.
     pub fn port(&self, number: u32) -> u16 {
-        self.base + u16::try_from(number).expect("a few servers")
-    }
-
-    fn start_all(&mut self) -> Result<(), PortTaken> {
-        for number in 1..=self.plan.servers {
-            let command = self.server_command(&[&number.to_string()]);
-            self.spawn(number, command);
-        }
-        self.servers.values().try_for_each(wait_until_it_listens)
+        self.ports.first - 1 + u16::try_from(number).expect("a few servers")
     }
 
     /// Starts a server, and waits until it listens.
@@ -89,8 +79,7 @@ impl Cluster {
     /// The same, with a command line of its own.
     pub fn start_as(&mut self, number: u32, command: Command) {
         self.spawn(number, command);
-        wait_until_it_listens(&self.servers[&number])
-            .unwrap_or_else(|PortTaken| panic!("another program took the port of server {number}: run the test again"));
+        wait_until_it_listens(&self.servers[&number]);
     }
 
     fn spawn(&mut self, number: u32, mut command: Command) {
@@ -169,10 +158,7 @@ impl Cluster {
     }
 }
 
-fn wait_until_it_listens(server: &Console) -> Result<(), PortTaken> {
-    match server.wait_for_one_of(&[" is listening on ", "could not listen on "]) {
-        Some(0) => Ok(()),
-        Some(_) => Err(PortTaken),
-        None => panic!("a server leaves at once: {:?}", server.remarks()),
-    }
+fn wait_until_it_listens(server: &Console) {
+    let listens = server.wait_for_one_of(&[" is listening on "]).is_some();
+    assert!(listens, "a server exited at once: {:?}", server.remarks());
 }

@@ -13,7 +13,7 @@ use std::time::Instant;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::waiting::{LOOK_AGAIN, PATIENCE};
+use crate::support::waiting::{POLL_INTERVAL, TIMEOUT};
 
 /// This line is typed behind another one: its answer marks the end of the answers to that.
 const MARK: &str = "help e";
@@ -84,9 +84,9 @@ impl Console {
 
     /// The same; None once `is_given_up` is set.
     pub fn answer_unless(&self, is_given_up: &AtomicBool) -> Option<(Instant, String)> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
-            match self.answers.recv_timeout(LOOK_AGAIN) {
+            match self.answers.recv_timeout(POLL_INTERVAL) {
                 Ok(answer) => return Some(answer),
                 Err(mpsc::RecvTimeoutError::Disconnected) => panic!("{} has left, and owes an answer", self.name),
                 Err(mpsc::RecvTimeoutError::Timeout) if is_given_up.load(Ordering::Relaxed) => return None,
@@ -120,7 +120,7 @@ impl Console {
         let found = |said: &Said| texts.iter().position(|text| said.lines.iter().any(|line| line.contains(text)));
         let said = self.remarks.said.lock().unwrap();
         let wait = |said: &mut Said| found(said).is_none() && !said.is_over;
-        let (said, waited) = self.remarks.more.wait_timeout_while(said, PATIENCE, wait).unwrap();
+        let (said, waited) = self.remarks.more.wait_timeout_while(said, TIMEOUT, wait).unwrap();
         let found = found(&said);
         drop(said);
         assert!(!waited.timed_out(), "{} does not say {texts:?}", self.name);
@@ -160,7 +160,7 @@ impl Console {
 
     /// Waits until it leaves. Returns its answers since, and its exit code, if no signal ended it.
     pub fn wait_until_it_leaves(&mut self) -> (Vec<String>, Option<i32>) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let mut lines = Vec::new();
         loop {
             match self.answers.recv_timeout(until.saturating_duration_since(Instant::now())) {
@@ -176,7 +176,7 @@ impl Console {
     /// Waits for the end of its standard error, and returns all of it.
     fn wait_for_last_words(&self) -> Vec<String> {
         let said = self.remarks.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let said = self.remarks.more.wait_timeout_while(said, PATIENCE, |said| !said.is_over);
+        let said = self.remarks.more.wait_timeout_while(said, TIMEOUT, |said| !said.is_over);
         let (said, _) = said.unwrap_or_else(PoisonError::into_inner);
         said.lines.clone()
     }
@@ -212,7 +212,7 @@ pub fn ended(mut command: Command, input: &str) -> Output {
     drop(keyboard);
     let (tell, told) = mpsc::channel();
     thread::spawn(move || tell.send(process.wait_with_output()));
-    match told.recv_timeout(PATIENCE) {
+    match told.recv_timeout(TIMEOUT) {
         Ok(output) => output.expect("it is our child"),
         Err(_) => {
             signal(id, Signal::SIGKILL);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::client::Client;
 use super::cluster::Cluster;
 use super::history::Asked;
-use super::waiting::eventually;
+use crate::support::waiting::wait_until;
 
 /// The number of keys: few, so that clients compete for them.
 const KEYS: u64 = 4;
@@ -46,7 +46,7 @@ impl Load {
     /// Waits until so many more operations are answered.
     pub fn wait_for_progress(&self, more: u64) {
         let enough = self.shared.answered.load(Ordering::Relaxed) + more;
-        eventually("more is answered", || {
+        wait_until("more is answered", || {
             assert!(!self.clients.iter().any(JoinHandle::is_finished), "a client has left");
             self.shared.answered.load(Ordering::Relaxed) >= enough
         });

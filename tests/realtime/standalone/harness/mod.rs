@@ -9,7 +9,6 @@ mod load;
 mod plan;
 mod relay;
 mod shown;
-mod waiting;
 pub mod wire;
 
 pub use checker::{check, violations};
@@ -20,7 +19,6 @@ pub use history::{Answered, Asked, Block, read_chain};
 pub use load::{Draws, Load};
 pub use plan::{Addresses, Plan};
 pub use relay::Relay;
-pub use waiting::{PATIENCE, eventually};
 
 use std::thread;
 

@@ -1,9 +1,7 @@
-//! Starts the nodes of a cluster: their options, command lines and ports.
+//! Starts the nodes of a cluster: their options and command lines.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::cluster::Cluster;
 
@@ -63,7 +61,7 @@ impl Cluster {
         command.args(arguments).args(["--protocol", plan.protocol]).args(plan.arguments);
         match plan.addresses {
             Addresses::File { name } => command.args(["--cluster", &self.file(name, plan.servers)]),
-            Addresses::Port => command.args(["--port", &self.base.to_string()]),
+            Addresses::Port => command.args(["--port", &self.port(0).to_string()]),
         };
         command.current_dir(self.path(""));
         command
@@ -79,27 +77,5 @@ impl Cluster {
             fs::write(self.path(&file), text).expect("the folder can be written");
         }
         file
-    }
-}
-
-/// The ports of tests are below those that the system gives to connections, usually from 32768 on.
-const FIRST: u32 = 10_000;
-const COUNT: u32 = 20_000;
-/// Test processes that run at the same time begin at different ports: so far apart if their ids are neighbours.
-const APART: u32 = 499;
-
-static GIVEN: AtomicU32 = AtomicU32::new(0);
-
-/// Returns a port before `count` free ones, which no other test of this process gets.
-pub fn free_ports(count: u32) -> u16 {
-    let begin = std::process::id().wrapping_mul(APART) % COUNT;
-    loop {
-        let given = GIVEN.fetch_add(count, Ordering::Relaxed);
-        assert!(given + count <= COUNT, "no {count} ports of this machine are free from {FIRST} on");
-        let port = |at: u32| u16::try_from(FIRST + at).expect("the last one is below 65536");
-        let base = (begin + given) % COUNT;
-        if (1..=count).all(|number| TcpListener::bind((Ipv4Addr::LOCALHOST, port(base + number))).is_ok()) {
-            return port(base);
-        }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::cluster::Cluster;
 use super::history::{Block, read_chain};
-use super::waiting::{eventually, wait_for};
+use crate::support::waiting::{wait_for, wait_until};
 
 impl Cluster {
     /// Waits for a leader, and returns it; of several the one with the greatest ballot or term.
@@ -25,7 +25,7 @@ impl Cluster {
 
     /// Waits until a server's role is this: `learner`.
     pub fn wait_for_role(&mut self, number: u32, role: &str) {
-        eventually(&format!("server {number} is a {role}"), || {
+        wait_until(&format!("server {number} is a {role}"), || {
             self.ask(number, "printRole").first().is_some_and(|line| line.starts_with(role))
         });
     }

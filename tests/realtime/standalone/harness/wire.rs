@@ -12,7 +12,7 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Digest, ServerRole, Stamp};
 use splitbrain_realtime::founding::{DiskStanding, Founding};
 
-use super::waiting::PATIENCE;
+use crate::support::waiting::TIMEOUT;
 
 /// A frame: the order of the variants is their tag.
 #[derive(Debug, Serialize, Deserialize)]
@@ -105,7 +105,7 @@ impl Frame {
 /// A connection without an introduction.
 pub fn connect(port: u16) -> TcpStream {
     let stream = TcpStream::connect(("127.0.0.1", port)).expect("somebody listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a socket");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a socket");
     stream.set_write_timeout(Some(Duration::from_secs(5))).expect("a socket");
     stream
 }

@@ -1,0 +1,23 @@
+//! Finds the code blocks of the manual by their content, so that a page can be rearranged without breaking a test.
+
+/// The Markdown text of a page or of a section.
+#[derive(Clone, Copy)]
+pub struct Page<'a>(pub &'a str);
+
+impl<'a> Page<'a> {
+    /// Returns all code blocks in a language, without their fences.
+    pub fn blocks(self, language: &str) -> Vec<&'a str> {
+        let fenced = self.0.split("```").skip(1).step_by(2);
+        fenced.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+    }
+
+    /// Returns the only code block in a language that contains `text`. A leading `^` matches the start of the block,
+    /// and a trailing `$` the end of its last line.
+    #[track_caller]
+    pub fn block(self, language: &str, text: &str) -> &'a str {
+        let mut blocks = self.blocks(language);
+        blocks.retain(|block| format!("^{}$", block.trim_end()).contains(text));
+        assert_eq!(blocks.len(), 1, "exactly one `{language}` block must contain {text:?}: {blocks:#?}");
+        blocks[0]
+    }
+}
