@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::binary::golden;
+use crate::support::messages::assert_output;
 
 /// Returns what `master check` prints about a history.
 fn said(history: &str, options: &[&str]) -> String {
@@ -50,7 +51,7 @@ fn a_stale_read_at_the_same_instant_is_found() {
         line(2, 1, "invoke", "get", "null"),
         line(3, 1, "ok", "get", "null"),
     ];
-    insta::assert_snapshot!(said(&history.concat(), &[]));
+    assert_output!(said(&history.concat(), &[]));
 }
 
 #[test]
@@ -87,12 +88,12 @@ fn an_order_that_explains_all_answers() {
     let log = "INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 1\t:invoke\t:read\tnil\n\
                INFO  jepsen.util - 1\t:ok\t:read\tnil\nINFO  jepsen.util - 2\t:invoke\t:cas\t[1 2]\n\
                INFO  jepsen.util - 0\t:info\t:write\t:timed-out\nINFO  jepsen.util - 2\t:ok\t:cas\t[1 2]\n";
-    insta::assert_snapshot!(said(log, &["--order"]));
+    assert_output!(said(log, &["--order"]));
 }
 
 #[test]
 fn what_is_no_history_is_told() {
-    insta::assert_snapshot!(said("{:process 0, :type :invoke, :f :dequeue, :value nil}", &[]));
+    assert_output!(said("{:process 0, :type :invoke, :f :dequeue, :value nil}", &[]));
     assert!(said("", &[]).starts_with("exit code: 2\n"));
 }
 
@@ -118,7 +119,7 @@ fn transactions_are_judged_by_what_they_promise() {
     lines.swap(1, 2);
     lines.push(transaction(2, "[:r x nil] [:r y nil]", "[:r x [1]] [:r y [1]]"));
     let history = lines.join("\n");
-    insta::assert_snapshot!(said(&history, &[]));
+    assert_output!(said(&history, &[]));
     assert!(said(&history, &["--consistency", "snapshot-isolation"]).starts_with("exit code: 0\n"));
     assert!(said(&history, &["--consistency", "sequential"]).starts_with("exit code: 2\n"));
 }
@@ -140,7 +141,7 @@ fn maelstroms_broadcast_is_judged_by_its_last_reads() {
         [line(0, "broadcast", "7", ""), line(1, "read", "[]", ""), last.concat()].concat()
     };
     assert!(said(&history("[7]"), &[]).contains("holds: 4 requests of broadcast"));
-    insta::assert_snapshot!(said(&history("[]"), &[]));
+    assert_output!(said(&history("[]"), &[]));
     // The mark `:final?` on the last reads shows that the history is from Maelstrom.
     let set = history("[7]").replace(":broadcast", ":add");
     assert!(said(&set, &[]).contains("holds: 4 requests of g-set"), "{}", said(&set, &[]));

@@ -5,6 +5,7 @@ use std::fs;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::messages::{assert_output, message};
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";
 
@@ -26,7 +27,7 @@ fn assert_verdict(script: &str, code: i32, text: &str) -> String {
 fn writes_that_lying_disks_lose_are_listed() {
     let script = "protocol raft\ncluster servers=3\nwait 1s\nworkload durable rate=20 time=2s\nwait 1s\ndisk all lie\n\
                   wait 1500ms\ncrash all\nrestart all\n";
-    insta::assert_snapshot!(assert_verdict(script, 1, "acknowledged writes are lost"));
+    assert_output!(assert_verdict(script, 1, &message("lost-writes", &[])));
     assert_verdict(&script.replace("disk all lie\n", ""), 0, "durable: valid");
 }
 

@@ -5,6 +5,7 @@ use std::fs;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::messages::assert_output;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
@@ -27,7 +28,7 @@ workload lin-kv time=5s
     let refused = "run \"sleep 60\" network=ip\ncluster servers=1\nworkload lin-kv\n";
     let silent = "run \"sleep 60\" network=ip gateway=etcd\ncluster servers=1\ncall s1 {\"type\":\"read\",\"key\":1}\n";
     let said = [&(STORE.to_owned() + script), refused, silent].map(|script| golden(&Run::start(&[], script).end()));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 #[needs(python3, namespaces, tun, ptrace)]
@@ -54,7 +55,7 @@ fn faults_are_drawn_within_a_script_of_the_user() {
     let found = Run::start(&["explore", "--script", path, "--seeds", "3", "--out", out], "").end();
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
     let saved = fs::read_to_string(folder.path().join("found/script-3.txt")).expect("a script was saved");
-    insta::assert_snapshot!(saved);
+    assert_output!(saved);
     fs::write(&script, "seed 7\n").expect("it is saved");
     let empty = Run::start(&["explore", "--script", path], "").end();
     assert!(golden(&empty).contains("add a line such as"), "{}", golden(&empty));

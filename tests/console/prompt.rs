@@ -8,6 +8,7 @@ use std::thread;
 use test_needs::needs;
 
 use crate::support::binary::Run;
+use crate::support::messages::message;
 use crate::support::pseudo_terminal::PseudoTerminal;
 use crate::support::pseudo_terminal::seen::Seen;
 
@@ -71,7 +72,7 @@ fn a_line_may_be_typed_at_the_console_of_a_node() {
                  c1: get 'b'\ns1: print kv\ns1: print depth\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["success", "{'x': 1}", "KEY_DOES_NOT_EXIST", "a:{'x': 1}", "3"], "{out}");
-    assert!(err.contains("4 | c1: get [a]\n") && err.contains("write 'a' if you mean a string"), "{err}");
+    assert!(err.contains("4 | c1: get [a]\n") && err.contains(&message("quote-hint", &["'a'"])), "{err}");
     assert_eq!(code, Some(0));
 }
 
@@ -388,7 +389,7 @@ fn help_comes_from_the_table() {
         ("help network", "Cut all links of a node, in both directions."),
         ("help commands", "cut A [->] B"),
         ("help get", "Read KEY through a client"),
-        ("help nothing", "unknown command `nothing`"),
+        ("help nothing", &message("unknown-command", &["`nothing`"])),
     ] {
         seen.wait_for("> ");
         seen.press(&format!("{line}\r"));
@@ -412,7 +413,7 @@ fn a_block_begins_when_it_is_ended() {
     let lines = "cluster servers=1 clients=2\npar\nput c1 x 1\nwait 1s\nget c2 y\nend\nget c1 x\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["y:ERR_KEY", "x:1"], "{out}");
-    assert!(err.starts_with("error: `wait` is not allowed inside `par`\n"), "{err}");
+    assert!(err.starts_with(&format!("error: {}\n", message("bad-nesting", &["`wait`", "`par`"]))), "{err}");
     assert_eq!(code, Some(0));
 }
 

@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, master_in};
+use crate::support::messages::message;
 use crate::support::pseudo_terminal::seen::Seen;
 
 const CTRL_C: &str = "\u{3}";
@@ -201,7 +202,7 @@ exec sleep 1000
     seen.press(CTRL_C);
     seen.wait_for("press Ctrl-C again to end the run");
     seen.press(CTRL_C);
-    seen.wait_for("error: interrupted: all nodes were stopped");
+    seen.wait_for(&format!("error: {}", message("interrupted", &[])));
     seen.assert_left(130);
     let process = fs::read_to_string(process).expect("the node has written it");
     assert!(!Path::new("/proc").join(process.trim()).exists(), "the node is left");

@@ -6,6 +6,7 @@ use test_needs::needs;
 
 use super::show::shown;
 use super::show_page::seen_of;
+use crate::support::messages::assert_output;
 
 /// Synced, lost and failed calls. One file name would be markup if a page did not escape it.
 const SCRIPT: &str = r#"run "sleep 1000" network=ip
@@ -25,7 +26,7 @@ expect exec s1 "cat {data}/wal" contains b
 #[test]
 fn ordinary_calls_are_folded_unless_each_is_asked_for() {
     let views = [&[][..], &["--type", "io"], &["--why", "exec cat"]];
-    insta::assert_snapshot!(views.map(|options| shown(SCRIPT, options)).join("\n"));
+    assert_output!(views.map(|options| shown(SCRIPT, options)).join("\n"));
 }
 
 #[needs(namespaces, ptrace, "chromium|chromium-browser|google-chrome")]
@@ -33,7 +34,7 @@ fn ordinary_calls_are_folded_unless_each_is_asked_for() {
 #[ignore = "slow"]
 fn a_lost_call_and_its_crash_link_to_each_other() {
     let seen = seen_of(SCRIPT, &[], include_str!("show_page/disk_calls.js"));
-    insta::assert_snapshot!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
+    assert_output!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
 }
 
 /// The record lacks a lost call and the `crashed` event. The file name has a line break and a direction mark.
@@ -49,6 +50,6 @@ fn a_record_that_omits_calls_has_a_gap_in_its_runs() {
     lines.push(json!({"event": 20_020, "kind": "undone", "node": "s1", "lost": lost}));
     let trace = lines.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
     let (diagram, view) = (read_diagram(trace.as_bytes()).expect("a trace"), View { width: 80, ..View::whole() });
-    insta::assert_snapshot!(columns(&diagram, &view, DiagramLength::Whole, &|_, text| text.to_owned()));
+    assert_output!(columns(&diagram, &view, DiagramLength::Whole, &|_, text| text.to_owned()));
     assert!(picture(&diagram, "run", &view).expect("it is low").contains("lost 2 writes to"));
 }

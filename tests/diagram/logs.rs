@@ -8,6 +8,7 @@ use test_needs::needs;
 
 use super::show::shown;
 use super::show_page::seen_of;
+use crate::support::messages::assert_output;
 
 /// Servers that log more lines than the panel holds at once. Each line would be markup if the page did not escape it.
 const TICKS: &str = r#"run "python3 -u -c 'import time; [(print(\"tick\", i, \"<img src=x>\"), time.sleep(0.01)) for i in range(9999)]'" network=ip
@@ -27,7 +28,7 @@ fn operations_and_faults_are_merged_in_the_order_of_their_events() {
     let script = "cluster servers=3 clients=2\nput c1 a 1\npartition s1 c1 | s2 s3 c2\nput c1 a 2\ncrash s3\n\
         expect get c2 a == 2\nrestart s3\nheal\n";
     let views = [&["--logs"][..], &["--logs", "--node", "s2", "--from", "3ms"], &["--logs", "--seed", "1,2"]];
-    insta::assert_snapshot!(views.map(|options| shown(script, options)).join("\n"));
+    assert_output!(views.map(|options| shown(script, options)).join("\n"));
 }
 
 #[needs(namespaces, ptrace)]
@@ -45,7 +46,7 @@ fn no_line_of_a_log_is_clipped_or_omitted() {
 #[ignore = "slow"]
 fn the_panel_follows_the_cursor_and_has_the_lines_of_the_terminal() {
     let seen = seen_of(TICKS, &[], include_str!("show_page/log.js"));
-    insta::assert_snapshot!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
+    assert_output!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
 
     let in_panel = seen["everyLine"].as_array().expect("a list").iter().map(|line| line.as_str().expect("a text"));
     let said = shown(TICKS, &["--logs"]);

@@ -10,6 +10,7 @@ use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, View, page, read_di
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in, record_of};
+use crate::support::messages::assert_output;
 
 /// Returns what `master` prints with these arguments.
 fn said(words: &[&str]) -> String {
@@ -27,20 +28,20 @@ pub fn shown(script: &str, options: &[&str]) -> String {
 
 #[test]
 fn a_run_in_columns() {
-    insta::assert_snapshot!(said(&["show", "scripts/cs380d/partition.txt"]));
+    assert_output!(said(&["show", "scripts/cs380d/partition.txt"]));
 }
 
 #[test]
 fn a_run_with_more_nodes_than_columns_fit() {
     let script = "cluster servers=8 clients=1 protocol=gossip\nput c1 a right\u{202e}left\n";
-    insta::assert_snapshot!(shown(script, &["--type", "write,write_ok"]));
+    assert_output!(shown(script, &["--type", "write,write_ok"]));
 }
 
 /// A leader commits a value when a majority has acknowledged it. All these acknowledgements have led to the answer.
 #[test]
 fn what_led_to_an_answer() {
     let script = "scripts/consensus/quorum-loss.txt";
-    insta::assert_snapshot!(said(&["show", script, "--why", "put c1 a 1"]));
+    assert_output!(said(&["show", script, "--why", "put c1 a 1"]));
 }
 
 /// A request of a workload can be named with its values alone, without the names of its fields.
@@ -58,7 +59,7 @@ fn a_request_of_a_workload_is_found_by_its_values() {
 #[test]
 fn a_lost_update_is_named() {
     let script = "cluster servers=2 clients=2 protocol=gossip\ncut s1 s2\nput c1 color red\n! get c2 color\n";
-    insta::assert_snapshot!(shown(script, &["--why", "get c2 color"]));
+    assert_output!(shown(script, &["--why", "get c2 color"]));
 }
 
 /// The server that has not received the request is not connected to the outcome by any message.
@@ -111,7 +112,7 @@ fn an_older_cycle_that_is_one_case_of_two_is_not_stated_as_a_fact() {
 #[test]
 fn two_runs_part_at_a_marked_line() {
     let said = said(&["show", "scripts/consensus/quorum-loss.txt", "--protocol", "raft,multi-paxos", "--to", "1ms"]);
-    insta::assert_snapshot!(said);
+    assert_output!(said);
 }
 
 /// The record of a run is shown in the same way as the run itself.
@@ -138,14 +139,14 @@ const STALE_READ: &str = "cluster servers=2 clients=2\nput c1 color green\nput c
 
 #[test]
 fn a_failed_run_begins_with_its_verdict() {
-    insta::assert_snapshot!(shown(STALE_READ, &["--from", "5ms"]));
+    assert_output!(shown(STALE_READ, &["--from", "5ms"]));
 }
 
 #[test]
 fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_else() {
     let picture = picture(STALE_READ, &["--why", "get c2 color"]);
     let texts = picture.lines().filter_map(|line| line.strip_suffix("</text>")?.split_once('>')).map(|(_, text)| text);
-    insta::assert_snapshot!(texts.collect::<Vec<_>>().join("\n"));
+    assert_output!(texts.collect::<Vec<_>>().join("\n"));
     assert!(
         picture.contains("<rect class=\"background\" ") && picture.contains("<title>cut s1 -&gt; s2</title></rect>"),
         "{picture}"
@@ -193,7 +194,7 @@ fn planted_bugs_are_shown() {
         let said = said(&["show", script.to_str().unwrap(), "--plant", bug]);
         format!("{bug}: {}", said.lines().take(3).filter(|line| *line != "stdout:").collect::<Vec<_>>().join(", "))
     });
-    insta::assert_snapshot!(verdicts.collect::<Vec<_>>().join("\n"));
+    assert_output!(verdicts.collect::<Vec<_>>().join("\n"));
 }
 
 /// Returns the diagram of a script.
@@ -241,7 +242,7 @@ fn faults_last_until_they_are_lifted_or_used_up() {
         let links = serde_json::to_string(&fault.links).unwrap().replace('"', "");
         format!("{} {} `{}` {links}, until {end}", fault.begun.at, fault.kind, fault.text)
     });
-    insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"));
+    assert_output!(lines.collect::<Vec<_>>().join("\n"));
 }
 
 /// Only the operation that a command has judged gets a mark, whatever else happens meanwhile.
@@ -355,7 +356,7 @@ fn the_problems_of_workloads_name_their_operations() {
         let operation = &diagram.operations[finding.operation(&diagram).expect("an operation")];
         format!("{}\n  {}{}", diagram.verdict(), operation.judgement.mark(), operation.in_words())
     });
-    insta::assert_snapshot!(verdicts.join("\n"));
+    assert_output!(verdicts.join("\n"));
 }
 
 /// The SVG diagram in `docs/show.md` is what the command draws.
@@ -421,7 +422,7 @@ fn every_message_ends_as_it_did_in_the_run() {
 /// Release e520f5e6 wrote this trace. Where several messages are alike, each event is taken to be of the oldest one.
 #[test]
 fn a_record_without_numbers_of_messages_is_shown() {
-    insta::assert_snapshot!(said(&["show", "tests/diagram/show/trace_without_numbers.jsonl"]));
+    assert_output!(said(&["show", "tests/diagram/show/trace_without_numbers.jsonl"]));
 }
 
 /// The record of a run that was killed may end within a line. The complete lines are shown, with a remark that the rest

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use test_needs::needs;
 
 use crate::support::binary::{Run, kill, master_in};
+use crate::support::messages::assert_output;
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
@@ -89,7 +90,7 @@ fn a_failed_expectation_is_one_click_from_the_lost_write() {
     let script = "cluster servers=2 clients=2\nput c1 color green\nstabilize\ncut s1 -> s2\nput c1 color <b>red\n\
         expect get c1 color == <b>red\nexpect get c2 color == <b>red\n";
     let seen = first_sight(script, &[]);
-    insta::assert_snapshot!(seen);
+    assert_output!(seen);
 }
 
 #[needs("chromium|chromium-browser|google-chrome")]
@@ -97,7 +98,7 @@ fn a_failed_expectation_is_one_click_from_the_lost_write() {
 fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
     let script = include_str!("../planted/raft-reads-by-old-heartbeats.txt");
     let seen = first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]);
-    insta::assert_snapshot!(seen);
+    assert_output!(seen);
 }
 
 #[needs("chromium|chromium-browser|google-chrome")]
@@ -124,7 +125,7 @@ const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\
 #[ignore = "slow"]
 fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
     let seen = first_sight(LOST_ELEMENTS, &[]);
-    insta::assert_snapshot!(seen);
+    assert_output!(seen);
 }
 
 #[needs(python3, "chromium|chromium-browser|google-chrome")]
@@ -133,7 +134,7 @@ fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
 fn transactions_without_an_order_are_a_cycle() {
     let script = "run \"python3 workloads.py txn-rw-register answers-locally\"\nnodes 2\nworkload txn-rw-register rate=10 time=1s\n";
     let seen = first_sight(script, &[]);
-    insta::assert_snapshot!(seen);
+    assert_output!(seen);
 }
 
 #[needs(python3, "chromium|chromium-browser|google-chrome")]
@@ -147,7 +148,7 @@ fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
     );
     let seen = seen_of(&script, &[], include_str!("show_page/cycles.js"));
     let lines = seen["lines"].as_str().expect("a text").replace(program, "last_write_wins.py");
-    insta::assert_snapshot!(lines.replace('\u{a0}', " "));
+    assert_output!(lines.replace('\u{a0}', " "));
 }
 
 #[needs("chromium|chromium-browser|google-chrome")]

@@ -6,6 +6,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::messages::assert_output;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
 fn master(directory: &TempDir, script: &str, arguments: &str) -> String {
@@ -39,7 +40,7 @@ fn a_repeated_request_is_found_and_the_saved_script_passes_after_the_fix() {
     let search = "explore --script s.txt --out found --jobs 1 --faults network --seeds 1..10";
     let report = master(&directory, COUNTER, search);
     let without_digest: Vec<_> = report.lines().filter(|line| !line.starts_with("digest")).collect();
-    insta::assert_snapshot!(without_digest.join("\n"));
+    assert_output!(without_digest.join("\n"));
     let saved = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap().path();
     let saved = fs::read_to_string(saved).unwrap();
     let repeated = master(&directory, &saved, "s.txt");
@@ -81,7 +82,7 @@ fn marks_in_the_wrong_order_are_errors() {
     let script =
         "cluster servers=1\nnemesis end\nnemesis begin\nnemesis for 1s\nnemesis end\n! nemesis for 1s\nnemesis begin\n";
     let too_early = in_new_directory("nemesis for 1s\njoinServer 0\n", "explore --script s.txt");
-    insta::assert_snapshot!(in_new_directory(script, "s.txt") + &too_early);
+    assert_output!(in_new_directory(script, "s.txt") + &too_early);
 }
 
 #[test]

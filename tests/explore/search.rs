@@ -20,6 +20,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill, python_interpreter};
 use crate::support::manual::Page;
+use crate::support::messages::assert_output;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -170,7 +171,7 @@ fn the_first_line_says_what_a_user_would_see() {
         "gossip-answers-anyway",
         "gossip-first-of-equals",
     ];
-    insta::assert_snapshot!(names.map(|name| format!("{name}: {}", shortened_finding(name))).join("\n"));
+    assert_output!(names.map(|name| format!("{name}: {}", shortened_finding(name))).join("\n"));
 }
 
 /// An empty run must not pass: every type of message that is sent often meets every fault, and checks do not look away.
@@ -423,7 +424,7 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
     };
     let (one, guided) = (explore(&["--jobs", "1"]), explore(&["--guided", "--jobs", "3"]));
     assert_eq!(one.stdout, guided.stdout);
-    insta::assert_snapshot!(golden(&guided));
+    assert_output!(golden(&guided));
 }
 
 /// The mistake shows only after a restart, which `--faults network` leaves out.
@@ -478,7 +479,7 @@ fn a_program_that_cannot_be_run_is_no_right_program() {
     let explore = |program: &str| {
         golden(&Run::start(&["explore", "--run", program, "--workload", "echo", "--seeds", "1..3"], "").end())
     };
-    insta::assert_snapshot!(["python3 \"kv.py", "no-such-program", "false", "sleep 1000"].map(explore).join("\n"));
+    assert_output!(["python3 \"kv.py", "no-such-program", "false", "sleep 1000"].map(explore).join("\n"));
 }
 
 #[test]
@@ -528,7 +529,7 @@ fn what_cannot_be_explored() {
         ["mine.txt", "--guided"],
     ]
     .map(|[option, value]| golden(&Run::start(&["explore", option, value], "").end()));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 
 use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL};
+use crate::support::messages::message;
 use crate::support::waiting::wait_until;
 
 /// A small script that shows what its server holds.
@@ -190,7 +191,7 @@ fn what_nobody_answers_is_told_before_the_golden_is_written() {
     let mut out = BufReader::new(runner.stdout.take().unwrap());
     let mut line = String::new();
     out.read_line(&mut line).unwrap();
-    assert_eq!(line, "accepting a  unanswered: 1 operation got no response; it is at scripts/a.txt:3\n");
+    assert_eq!(line, format!("accepting a  unanswered: {}\n", message("one-unanswered", &["scripts/a.txt:3"])));
     assert_eq!(folder.read("snapshots/a/transcript.txt"), "old\n");
     drop(lock);
     let mut rest = String::new();

@@ -4,6 +4,7 @@ use serde_json::Value;
 use test_needs::needs;
 
 use super::folder::Folder;
+use crate::support::messages::assert_output;
 
 /// Sets `$n` to the number of the run.
 const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
@@ -33,7 +34,7 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
         sleep 1; echo sending; echo "<value> $n" > /dev/udp/10.0.0.1/9; sleep 1; echo sent"#;
     let folder = cluster("", s2, "wait 2s\nwait 3s\nexec c1 \"wc -l count\"\n");
     let said = folder.test(&["--repeat", "2", "--junit", "report.xml"]);
-    insta::assert_snapshot!(said.golden());
+    assert_output!(said.golden());
     let report = folder.read("report.xml");
     for part in
         ["; run 1 and run 2 first differ in event", "&lt;value&gt; 2", r"\u{1b}[1m2\xff", "compare: master show"]
@@ -48,7 +49,7 @@ fn other_events_are_a_notice_if_the_golden_files_match() {
     // Only the third run wakes earlier. Its log differs too, and that of the second run.
     let folder = cluster("", "echo run $n; sleep $((n == 3 ? 1 : 2))", "wait 3s\n");
     let said = folder.test(&["--repeat", "3", "--junit", "report.xml"]);
-    insta::assert_snapshot!(said.golden());
+    assert_output!(said.golden());
     assert!(folder.read("report.xml").contains("<system-out>run 1 and run 3 first differ in event"));
 }
 

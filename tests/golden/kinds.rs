@@ -1,6 +1,7 @@
 //! What a golden holds of a run: everything, what is printed, or nothing.
 
 use super::folder::{Folder, SMALL};
+use crate::support::messages::message;
 
 const GOLDEN: &str = "snapshots/a/transcript.txt";
 /// It prints the same as [`SMALL`], and sends more messages.
@@ -104,7 +105,7 @@ fn a_script_that_only_expects_needs_no_golden() {
     // What nobody answers stands in no golden here.
     folder.write("scripts/b.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nexpect not alive s1\n");
     let said = folder.test(&["scripts/b.txt"]);
-    let line = "\n          unanswered: 1 operation got no response; it is at scripts/b.txt:3\n";
+    let line = &format!("\n          unanswered: {}\n", message("one-unanswered", &["scripts/b.txt:3"]));
     assert!(said.out.contains(line), "{}", said.out);
     assert_eq!(folder.test(&["scripts/b.txt", "--strict"]).code, 5);
 }

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::folder::{Folder, SMALL};
+use crate::support::messages::message;
 use crate::support::waiting::with_sufficient_limit;
 
 #[test]
@@ -132,7 +133,11 @@ fn a_run_that_did_not_pass_is_never_accepted() {
         for (name, _, words) in BAD.iter().chain([&("gone.txt", "", "mistake")]) {
             assert!(said.out.contains(&format!("\n{words}: scripts/{name}\n")), "{name}\n{}", said.out);
         }
-        assert!(said.out.contains("did you mean `joinServer`"), "what it said on standard error: {}", said.out);
+        assert!(
+            said.out.contains(&message("suggestion", &["`joinServer`"])),
+            "what it said on standard error: {}",
+            said.out
+        );
         assert!(!said.out.contains("accept: "), "{}", said.out);
         assert!(!said.out.contains("--snapshots"), "how the runner runs it is its own business: {}", said.out);
         assert_eq!(said.code, 2, "the greatest");
@@ -147,7 +152,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
 #[test]
 fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
     let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nput c1 x 2\n")]);
-    let line = "unanswered: 2 operations got no response; the first is at scripts/a.txt:3\n";
+    let line = &format!("unanswered: {}\n", message("unanswered", &["2", "scripts/a.txt:3"]));
     assert!(folder.test(&[]).out.contains(&format!("\n  {line}  accept: ")));
     let strict = folder.test(&["--strict", "--accept"]);
     assert_eq!(strict.code, 5);
@@ -167,7 +172,7 @@ fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
 fn a_run_that_hangs_ends_at_its_limit() {
     let folder = Folder::with(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
     for (option, status, words) in [
-        ("--step-limit", "node fault", "s0 did not finish handling an input within {} s (--step-limit)"),
+        ("--step-limit", "node fault", message("step-limit", &["s0", "{}"]).as_str()),
         (
             "--wall-limit",
             "undecided",

@@ -4,6 +4,7 @@ use std::os::unix::fs::symlink;
 
 use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL, Said};
+use crate::support::messages::{assert_output, message};
 
 /// A script whose last lines come at 1.25 s.
 const LATE: &str = "joinServer 0\njoinClient 1 0\nwait 1250ms\nput 1 a 1\n";
@@ -49,7 +50,7 @@ fn the_index_has_the_verdict_then_the_failures_with_links_to_their_runs() {
             "scripts/fails.txt:5: `expect get 1 a == 2` failed: found the value `1`",
             "href=\"failure-02-fails.html\"",
             "master -v scripts/fails.txt",
-            "did you mean `put`",
+            &message("suggestion", &["`put`"]),
             "<details>\n<summary>1 case passed</summary>",
             "a/ok",
         ],
@@ -158,7 +159,7 @@ fn the_summary_is_appended_for_github_by_itself_and_once() {
     test_with(&folder, step, &["scripts/a"]);
     test_with(&folder, step, &["scripts/a", "--format", "github", "--summary", "./step.md"]);
     test_with(&folder, step, &["--format", "github", "--shard", "2/4"]);
-    insta::assert_snapshot!(folder.read("step.md"));
+    assert_output!(folder.read("step.md"));
     let said = test_with(&folder, ("GITHUB_STEP_SUMMARY", "nowhere/step.md"), &["scripts/a", "--format", "github"]);
     assert_eq!(said.code, 0);
     assert!(said.err.starts_with("warning: GITHUB_STEP_SUMMARY: could not write nowhere/step.md"), "{}", said.err);
@@ -170,7 +171,10 @@ fn a_golden_without_a_script_fails_the_suite_and_an_empty_shard_does_not() {
     folder.write("snapshots/gone/transcript.txt", "");
     folder.test(&["--html", "report", "--summary", "summary.md"]);
     for report in ["report/index.html", "summary.md"] {
-        let parts = ["✗ 1 golden file that no script produces", "remove: rm snapshots/gone/transcript.txt"];
+        let parts = [
+            &format!("✗ 1 golden file {}", message("stale-golden-files", &[])),
+            "remove: rm snapshots/gone/transcript.txt",
+        ];
         assert_in_order(&folder.read(report), &parts);
     }
     assert_eq!(folder.test(&["--html", "report", "--shard", "2/2"]).code, 0);

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use super::folder::{Folder, SMALL};
+use crate::support::messages::message;
 
 /// The small script, for these protocols.
 fn small(protocols: &str) -> String {
@@ -151,7 +152,8 @@ fn goldens_of_a_protocol_that_is_no_longer_listed_are_nobodys() {
     folder.write("scripts/both/x.txt", small("multi-paxos gossip"));
     folder.test(&["--accept", "scripts/both"]);
     let said = folder.test(&[]).out;
-    let listed = "golden files that no script produces:\n  snapshots/both/x/transcript.txt\n  remove: ";
+    let listed =
+        &format!("golden files {}:\n  snapshots/both/x/transcript.txt\n  remove: ", message("stale-golden-files", &[]));
     assert!(said.contains(listed), "{said}");
 }
 

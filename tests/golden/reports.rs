@@ -6,6 +6,7 @@ use serde_json::Value;
 use test_needs::needs;
 
 use super::folder::{Folder, SMALL};
+use crate::support::messages::message;
 
 /// Three scripts: one passes, one differs, one is a mistake; and a golden that is nobody's.
 fn mixed() -> Folder {
@@ -33,7 +34,7 @@ fn one_object_a_line() {
     assert_eq!(file["line"], 3);
     assert!(file["difference"].as_str().unwrap().starts_with("@@ -1,8 +1,8 @@\n 0.000000 joinServer 0\n"));
     assert_eq!((&wrong["status"], &wrong["exit_code"]), (&"mistake".into(), &2.into()));
-    assert!(wrong["stderr"].as_str().unwrap().contains("did you mean `put`"));
+    assert!(wrong["stderr"].as_str().unwrap().contains(&message("suggestion", &["`put`"])));
     assert_eq!(summary["type"], "summary");
     assert_eq!(summary["statuses"], serde_json::json!({"passed": 1, "differs": 1, "mistake": 1}));
     assert_eq!(summary["unreferenced"], serde_json::json!(["snapshots/orphan.txt"]));
@@ -56,11 +57,12 @@ fn workflow_commands_stand_beside_the_report_for_people() {
     let commands = "accept: master test scripts/b/differs.txt --accept%0Arepeat: master test scripts/b/differs.txt";
     assert!(differs.ends_with(&format!("%0A{commands}")), "{differs}");
     assert!(differs.contains("%0A+0.000000 put 1 a 100%25,\u{e9}%0A"), "{differs}");
-    let why = "error: unknown command `putt`%0A";
+    let why = &format!("error: {}%0A", message("unknown-command", &["`putt`"]));
     assert!(wrong.starts_with(&format!("::error file=scripts/wrong.txt,line=2,title=mistake::{why}")), "{wrong}");
     assert_eq!(wrong.matches("unknown command").count(), 1, "{wrong}");
     assert!(orphan.starts_with("::error file=snapshots/orphan.txt,title=unreferenced::"), "{orphan}");
-    let totals = "3 scripts: 1 passed, 1 differs, 1 mistake, 1 golden file that no script produces";
+    let totals =
+        &format!("3 scripts: 1 passed, 1 differs, 1 mistake, 1 golden file {}", message("stale-golden-files", &[]));
     assert!(said.contains(totals), "{said}");
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
 use super::folder::{Folder, Said};
+use crate::support::messages::message;
 
 /// A script that passes and needs no process.
 const EMPTY: &str = "# nothing\n";
@@ -163,7 +164,11 @@ fn goldens_that_no_script_makes_are_found_when_all_scripts_were_run() {
             "{}",
             said.out
         );
-        assert!(said.out.contains(", 2 golden files that no script produces ("), "{}", said.out);
+        assert!(
+            said.out.contains(&format!(", 2 golden files {} (", message("stale-golden-files", &[]))),
+            "{}",
+            said.out
+        );
     }
     assert!(folder.has("snapshots/note.txt"), "they are somebody's to remove");
 }
@@ -179,7 +184,7 @@ fn many_goldens_that_no_script_makes_are_counted() {
         said.out
     );
     assert!(said.out.contains(" snapshots/29/transcript.txt # and 5 more\n"), "{}", said.out);
-    assert!(said.out.contains(", 25 golden files that no script produces ("), "{}", said.out);
+    assert!(said.out.contains(&format!(", 25 golden files {} (", message("stale-golden-files", &[]))), "{}", said.out);
 }
 
 /// In a folder that holds the scripts too, only what stands beside a transcript is a golden.

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Output;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::messages::assert_output;
 use tempfile::TempDir;
 
 /// Two servers with different stores, and a snapshot of their stores and of a chain.
@@ -36,7 +37,7 @@ fn texts(folder: &Path) -> BTreeMap<String, String> {
 fn what_is_accepted_passes_until_something_changes() {
     let folder = TempDir::new().unwrap();
     let accepted = run(&folder, SCRIPT, &["--snapshots", "golden/deep", "--accept"]);
-    insta::assert_snapshot!("goldens_accepted", golden(&accepted));
+    assert_output!("goldens_accepted", golden(&accepted));
     let goldens = texts(&folder.path().join("golden/deep"));
     assert_eq!(
         goldens.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect::<Vec<_>>(),
@@ -53,7 +54,7 @@ fn what_is_accepted_passes_until_something_changes() {
 
     fs::remove_file(folder.path().join("golden/deep/chains.txt")).unwrap();
     let changed = SCRIPT.replace("put 2 b 2", "put 2 b 7");
-    insta::assert_snapshot!("goldens_differ", golden(&run(&folder, &changed, &["--snapshots", "golden/deep"])));
+    assert_output!("goldens_differ", golden(&run(&folder, &changed, &["--snapshots", "golden/deep"])));
     let before = texts(&folder.path().join("golden/deep"));
     assert_eq!(before.len(), 1, "to compare writes nothing");
 }
@@ -74,7 +75,7 @@ fn a_run_that_does_not_pass_writes_nothing() {
 fn in_ci_nothing_is_accepted() {
     let folder = TempDir::new().unwrap();
     let refused = run_with_ci(Some("true"), &folder, SCRIPT, &["--snapshots", "golden", "--accept"]);
-    insta::assert_snapshot!("goldens_in_ci", golden(&refused));
+    assert_output!("goldens_in_ci", golden(&refused));
     assert!(!folder.path().join("golden").exists());
     let empty = run_with_ci(Some(""), &folder, SCRIPT, &["--snapshots", "golden", "--accept"]);
     assert_eq!(empty.status.code(), Some(0), "{}", golden(&empty));

@@ -16,6 +16,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::{golden, master_in};
+use crate::support::messages::assert_output;
 
 const RIGHT: &str = include_str!("../../examples/course/submissions/right/server.py");
 
@@ -409,9 +410,7 @@ fn a_failure_of_the_machine_is_no_grade() {
     desk.marks(&["right"]);
     // A file is in the place of the folder for the evidence.
     desk.write("grades/repeats-ids/2-unique-ids", "");
-    insta::assert_snapshot!(
-        golden(&desk.grade(&["--resume", "repeats-ids", "right"])) + &desk.read("grades/grades.csv")
-    );
+    assert_output!(golden(&desk.grade(&["--resume", "repeats-ids", "right"])) + &desk.read("grades/grades.csv"));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -435,7 +434,7 @@ fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
         refusals += &golden(&desk.grade(&["right"]));
     }
     assert!(!desk.path("grades").exists());
-    insta::assert_snapshot!(refusals);
+    assert_output!(refusals);
 }
 
 /// Returns a desk with one script for `examples/homework`. Three of its five servers are a majority.

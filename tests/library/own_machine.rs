@@ -12,6 +12,7 @@ use splitbrain_sim::cluster::InMemory;
 use splitbrain_sim::experiment::OutputForm;
 
 use crate::support::in_memory::{self, Run, Setup};
+use crate::support::messages::message;
 
 /// The only message of the protocol.
 #[derive(Clone, Copy, Debug)]
@@ -119,7 +120,7 @@ fn what_it_refuses_ends_the_run_with_its_sentence() {
     let Run { verdict, err, .. } = run_alone("joinServer 0\njoinServer 1\n");
     assert_eq!(verdict, Verdict::NodeFault);
     assert!(err.contains("error: s0 died: throwers only throw"), "{err}");
-    assert!(err.contains("while executing script:2: joinServer 1"), "{err}");
+    assert!(err.contains(&message("during", &["script:2: joinServer 1"])), "{err}");
 }
 
 #[test]
@@ -136,7 +137,7 @@ fn waiting_longer_than_a_run_can_be_reaches_a_bound_and_no_verdict() {
     let Run { verdict, err, .. } = run_alone("wait 1000000s\nwait 1us\n");
     assert_eq!(verdict, Verdict::Undecided);
     assert!(err.contains("the run would exceed the limit of 1000000s of virtual time"), "{err}");
-    assert!(err.contains("while executing script:2: wait 1us"), "{err}");
+    assert!(err.contains(&message("during", &["script:2: wait 1us"])), "{err}");
 }
 
 /// A server of a wrong election: the first server leads and sends heartbeats, and any other one leads as soon as it

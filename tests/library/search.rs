@@ -17,6 +17,8 @@ use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_sim::cluster::Interruption;
 
+use crate::support::messages::message;
+
 #[path = "../../examples/primary_backup.rs"]
 mod primary_backup;
 
@@ -177,7 +179,11 @@ fn a_failed_run_draws_its_own_machine_and_offers_no_other() {
     assert!(text.starts_with("✗ not linearizable: c2 get x → ERR_KEY, but the key held 1\n"), "{text}");
     // The servers of `master` would have told each other of the write. And the states were replayed without a remark.
     assert!(!text.contains("s1 → s2") && !text.contains("incomplete: "), "{text}");
-    assert!(outcome.reported.contains("what led to it: `.drawing().why()`"), "{}", outcome.reported);
+    assert!(
+        outcome.reported.contains(&format!("{} `.drawing().why()`", message("cause", &[]))),
+        "{}",
+        outcome.reported
+    );
     let why = drawing.why().unwrap();
     assert!(why.text().lines().count() < text.lines().count(), "{why}");
     for shown in [&outcome.reported, &outcome.transcript, &text, &why.text(), &drawing.picture().unwrap()] {

@@ -11,6 +11,7 @@ use std::thread;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
+use crate::support::messages::assert_output;
 use crate::support::waiting::wait_until;
 
 /// A script in which the node under test is s0. The put is its second step.
@@ -94,65 +95,65 @@ fn is_anything_left(master: i32, mark: &str) -> bool {
 
 #[test]
 fn prints_among_its_messages() {
-    insta::assert_snapshot!(fails("prints"));
+    assert_output!(fails("prints"));
 }
 
 /// The report does not depend on how early the node prints, or on how late the master writes `init`.
 #[test]
 fn prints_before_it_reads() {
-    insta::assert_snapshot!(fails("greets"));
+    assert_output!(fails("greets"));
 }
 
 #[test]
 fn prints_and_dies_before_it_reads() {
-    insta::assert_snapshot!(fails("greets_and_dies"));
+    assert_output!(fails("greets_and_dies"));
 }
 
 #[test]
 fn puts_out_a_body_without_envelope() {
-    insta::assert_snapshot!(fails("no_envelope"));
+    assert_output!(fails("no_envelope"));
 }
 
 #[test]
 fn puts_out_json_that_is_no_object() {
-    insta::assert_snapshot!(fails("no_object"));
+    assert_output!(fails("no_object"));
 }
 
 #[test]
 fn puts_out_a_body_that_is_no_object() {
-    insta::assert_snapshot!(fails("no_body"));
+    assert_output!(fails("no_body"));
 }
 
 #[test]
 fn puts_out_a_key_twice() {
-    insta::assert_snapshot!(fails("twice_a_key"));
+    assert_output!(fails("twice_a_key"));
 }
 
 #[test]
 fn puts_out_bytes_that_are_not_utf_8() {
-    insta::assert_snapshot!(fails("not_utf_8"));
+    assert_output!(fails("not_utf_8"));
 }
 
 #[test]
 fn puts_out_half_a_line_and_dies() {
-    insta::assert_snapshot!(fails("half_a_line"));
+    assert_output!(fails("half_a_line"));
 }
 
 #[test]
 fn puts_out_a_line_without_end() {
-    insta::assert_snapshot!(fails("endless_line"));
+    assert_output!(fails("endless_line"));
 }
 
 #[test]
 fn puts_out_lines_without_end() {
-    insta::assert_snapshot!(fails("flood"));
+    assert_output!(fails("flood"));
 }
 
 // Messages that are not allowed.
 
 #[test]
 fn speaks_in_another_name() {
-    insta::assert_snapshot!(fails("forges"));
+    assert_output!(fails("forges"));
 }
 
 #[test]
@@ -163,63 +164,63 @@ fn reports_an_event_although_it_is_no_supervisor() {
 
 #[test]
 fn sends_to_a_server_that_never_joined() {
-    insta::assert_snapshot!(fails_with("sends_to", "s99"));
+    assert_output!(fails_with("sends_to", "s99"));
 }
 
 #[test]
 fn sends_to_the_disk() {
-    insta::assert_snapshot!(fails_with("sends_to", "disk"));
+    assert_output!(fails_with("sends_to", "disk"));
 }
 
 #[test]
 fn sends_to_nobody() {
-    insta::assert_snapshot!(fails_with("sends_to", "n1"));
+    assert_output!(fails_with("sends_to", "n1"));
 }
 
 #[test]
 fn sends_a_client_what_means_nothing_to_it() {
-    insta::assert_snapshot!(fails_with("sends_to", "c1"));
+    assert_output!(fails_with("sends_to", "c1"));
 }
 
 #[test]
 fn answers_a_call_with_a_number_that_no_program_can_hold() {
     let script = "joinServer 0\ncall 0 {\"type\":\"echo\"}\n";
-    insta::assert_snapshot!(Case { node: "immeasurable", script, ..Case::default() }.fails());
+    assert_output!(Case { node: "immeasurable", script, ..Case::default() }.fails());
 }
 
 #[test]
 fn sends_a_client_a_deeply_nested_value() {
-    insta::assert_snapshot!(fails("deep"));
+    assert_output!(fails("deep"));
 }
 
 #[test]
 fn answers_an_order_that_nobody_gave() {
-    insta::assert_snapshot!(fails_with("tells_master", r#"{"type":"invoke_ok","in_reply_to":99}"#));
+    assert_output!(fails_with("tells_master", r#"{"type":"invoke_ok","in_reply_to":99}"#));
 }
 
 #[test]
 fn tells_the_master_what_it_does_not_take() {
-    insta::assert_snapshot!(fails_with("tells_master", r#"{"type":"write_ok","in_reply_to":1}"#));
+    assert_output!(fails_with("tells_master", r#"{"type":"write_ok","in_reply_to":1}"#));
 }
 
 #[test]
 fn sets_a_timer_in_the_past() {
-    insta::assert_snapshot!(fails_with("tells_clock", r#"{"type":"set_timer","id":"a","after":-1}"#));
+    assert_output!(fails_with("tells_clock", r#"{"type":"set_timer","id":"a","after":-1}"#));
 }
 
 #[test]
 fn sets_a_timer_without_a_name() {
-    insta::assert_snapshot!(fails_with("tells_clock", r#"{"type":"set_timer","after":1}"#));
+    assert_output!(fails_with("tells_clock", r#"{"type":"set_timer","after":1}"#));
 }
 
 #[test]
 fn tells_the_clock_what_it_does_not_know() {
-    insta::assert_snapshot!(fails_with("tells_clock", r#"{"type":"sleep","after":1}"#));
+    assert_output!(fails_with("tells_clock", r#"{"type":"sleep","after":1}"#));
 }
 
 #[test]
 fn tells_a_state_that_is_none() {
-    insta::assert_snapshot!(fails_with("tells_clock", r#"{"type":"done","step":2,"state":{"store":{"a":"1"}}}"#));
+    assert_output!(fails_with("tells_clock", r#"{"type":"done","step":2,"state":{"store":{"a":"1"}}}"#));
 }
 
 /// The node protocol allows the greatest number, and a timer that never fires.
@@ -230,7 +231,7 @@ fn sets_a_timer_beyond_the_end_of_time() {
     let case = Case { node: "tells_clock", arguments: &[node], script: &script, ..Case::default() };
     let output = case.output();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 /// A refusal is no violation. Its text is escaped before it is printed.
@@ -238,7 +239,7 @@ fn sets_a_timer_beyond_the_end_of_time() {
 fn refuses_in_words_that_move_the_cursor() {
     let output = Case { node: "refuses", ..Case::default() }.output();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 // Reports about files.
@@ -252,72 +253,72 @@ const APPEND: &str = r#"{"type":"append","file":"log","length":5}"#;
 
 #[test]
 fn appends_without_growing() {
-    insta::assert_snapshot!(tells_disk(&[APPEND, APPEND]));
+    assert_output!(tells_disk(&[APPEND, APPEND]));
 }
 
 #[test]
 fn appends_nothing_to_a_file_that_is_not_there() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"append","file":"log","length":0}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"append","file":"log","length":0}"#]));
 }
 
 #[test]
 fn syncs_a_file_that_is_not_there() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"sync","file":"log"}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"sync","file":"log"}"#]));
 }
 
 #[test]
 fn renames_a_file_that_is_not_there() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"rename","file":"vote.new","to":"vote"}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"rename","file":"vote.new","to":"vote"}"#]));
 }
 
 #[test]
 fn renames_a_file_that_it_did_not_write() {
-    insta::assert_snapshot!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"old"}"#]));
+    assert_output!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"old"}"#]));
 }
 
 #[test]
 fn cuts_off_a_file_that_is_not_there() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"truncate","file":"log","length":0}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"truncate","file":"log","length":0}"#]));
 }
 
 #[test]
 fn cuts_a_file_off_behind_its_end() {
-    insta::assert_snapshot!(tells_disk(&[APPEND, r#"{"type":"truncate","file":"log","length":6}"#]));
+    assert_output!(tells_disk(&[APPEND, r#"{"type":"truncate","file":"log","length":6}"#]));
 }
 
 #[test]
 fn names_a_file_in_another_folder() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"append","file":"../s1/data/log","length":5}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"append","file":"../s1/data/log","length":5}"#]));
 }
 
 #[test]
 fn names_a_file_by_nothing() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"sync","file":""}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"sync","file":""}"#]));
 }
 
 #[test]
 fn names_a_file_at_great_length() {
-    insta::assert_snapshot!(tells_disk(&[&format!(r#"{{"type":"sync","file":"{}"}}"#, "x".repeat(65))]));
+    assert_output!(tells_disk(&[&format!(r#"{{"type":"sync","file":"{}"}}"#, "x".repeat(65))]));
 }
 
 #[test]
 fn renames_a_file_into_another_folder() {
-    insta::assert_snapshot!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"a/b"}"#]));
+    assert_output!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"a/b"}"#]));
 }
 
 #[test]
 fn appends_without_a_length() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"append","file":"log"}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"append","file":"log"}"#]));
 }
 
 #[test]
 fn appends_less_than_nothing() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"append","file":"log","length":-1}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"append","file":"log","length":-1}"#]));
 }
 
 #[test]
 fn tells_the_disk_what_it_does_not_know() {
-    insta::assert_snapshot!(tells_disk(&[r#"{"type":"fsync","file":"log"}"#]));
+    assert_output!(tells_disk(&[r#"{"type":"fsync","file":"log"}"#]));
 }
 
 /// The master checks the files of a node only when the node dies, because only then must they survive.
@@ -328,7 +329,7 @@ fn says_that_it_wrote_what_it_did_not_write() {
             let script = format!("{PUT}{death} 0\n");
             let case = Case { node: "forgets_to_write", arguments: &[written], script: &script, ..Case::default() };
             let said = case.fails().replace(&format!("{death} 0"), "[death] 0");
-            insta::assert_snapshot!(format!("says_that_it_wrote_{written}_of_5_bytes"), said);
+            assert_output!(format!("says_that_it_wrote_{written}_of_5_bytes"), said);
         }
     }
 }
@@ -338,7 +339,7 @@ fn says_that_it_wrote_what_it_did_not_write() {
 fn a_flip_of_what_a_node_did_not_write_does_nothing() {
     let script = format!("{PUT}disk 0 flip 1\n");
     let case = Case { node: "forgets_to_write", arguments: &["0"], script: &script, ..Case::default() };
-    insta::assert_snapshot!(case.fails());
+    assert_output!(case.fails());
 }
 
 // Steps.
@@ -346,49 +347,49 @@ fn a_flip_of_what_a_node_did_not_write_does_nothing() {
 #[test]
 #[ignore = "slow"]
 fn never_answers_init() {
-    insta::assert_snapshot!(Case { node: "mute", options: &["--step-limit", "3"], ..Case::default() }.fails());
+    assert_output!(Case { node: "mute", options: &["--step-limit", "3"], ..Case::default() }.fails());
 }
 
 #[needs(ptrace)]
 #[test]
 fn answers_init_without_lockstep() {
-    insta::assert_snapshot!(fails("plain"));
+    assert_output!(fails("plain"));
 }
 
 #[test]
 fn answers_another_init() {
-    insta::assert_snapshot!(fails("wrong_init"));
+    assert_output!(fails("wrong_init"));
 }
 
 #[test]
 fn speaks_before_it_answers_init() {
-    insta::assert_snapshot!(fails("hasty"));
+    assert_output!(fails("hasty"));
 }
 
 #[test]
 fn ends_another_step() {
-    insta::assert_snapshot!(fails("wrong_step"));
+    assert_output!(fails("wrong_step"));
 }
 
 #[test]
 fn ends_a_step_twice() {
-    insta::assert_snapshot!(fails("two_dones"));
+    assert_output!(fails("two_dones"));
 }
 
 #[test]
 fn speaks_after_done() {
-    insta::assert_snapshot!(fails("afterthought"));
+    assert_output!(fails("afterthought"));
 }
 
 #[test]
 fn speaks_between_two_steps() {
-    insta::assert_snapshot!(speaks_late(r"Ready.\n"));
+    assert_output!(speaks_late(r"Ready.\n"));
 }
 
 /// The master must not wait for the end of this line.
 #[test]
 fn speaks_half_a_line_between_two_steps() {
-    insta::assert_snapshot!(speaks_late("Ready?"));
+    assert_output!(speaks_late("Ready?"));
 }
 
 /// Returns what `master` reports about a server that prints `text` between its first and its second step.
@@ -406,7 +407,7 @@ fn speaks_late(text: &str) -> String {
 fn never_reads_a_long_line() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
     let said = Case { node: "deaf", script: &script, options: &["--step-limit", "3"], ..Case::default() }.fails();
-    insta::assert_snapshot!(said);
+    assert_output!(said);
 }
 
 /// After the node is killed, its child still holds the pipe open. The master must not wait for space in the pipe then.
@@ -418,7 +419,7 @@ fn leaves_a_process_that_keeps_its_input_open() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
     let options = &["--step-limit", "3"];
     let said = Case { node: "keeps_input", arguments: &[&file], script: &script, options }.fails();
-    insta::assert_snapshot!(said);
+    assert_output!(said);
 }
 
 /// The output quotes only the beginning of a long command, as it does with a long line.
@@ -430,69 +431,69 @@ fn never_answers_a_long_command() {
         Case { node: "tells_clock", arguments: &[r#"{"type":"cancel_timer","id":""}"#], script: &script, options: &[] };
     let output = case.output();
     assert_eq!(output.status.code(), Some(0));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 #[test]
 fn answers_a_question_with_another_message() {
     let answer = r#"{"type":"read_ok","in_reply_to":1,"value":"1"}"#;
     let script = "joinServer 0\nprintStore 0\n";
-    insta::assert_snapshot!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
+    assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
 }
 
 #[test]
 fn shows_a_store_without_end() {
     let answer = r#"{"type":"inspect_ok","in_reply_to":1,"store":[],"more":true}"#;
     let script = "joinServer 0\nprintStore 0\n";
-    insta::assert_snapshot!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
+    assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
 }
 
 #[test]
 fn shows_a_store_for_a_chain() {
     let answer = r#"{"type":"inspect_ok","in_reply_to":1,"store":[["a","1"]],"more":true}"#;
     let script = "joinServer 0\nprintBlockchain 0\n";
-    insta::assert_snapshot!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
+    assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
 }
 
 // Deaths of nodes.
 
 #[test]
 fn closes_its_output() {
-    insta::assert_snapshot!(fails("closes_output"));
+    assert_output!(fails("closes_output"));
 }
 
 #[test]
 fn closes_its_input() {
-    insta::assert_snapshot!(fails("closes_input"));
+    assert_output!(fails("closes_input"));
 }
 
 /// The log of the node has 100,000 lines, of which the last 20 are shown.
 #[test]
 fn dies_in_a_step() {
-    insta::assert_snapshot!(fails("dies"));
+    assert_output!(fails("dies"));
 }
 
 #[test]
 fn is_killed_in_a_step() {
-    insta::assert_snapshot!(fails("kills_itself"));
+    assert_output!(fails("kills_itself"));
 }
 
 /// The death is noticed at once, and not only when the time limit of the step is reached.
 #[test]
 fn dies_and_leaves_a_process_that_keeps_its_output_open() {
-    insta::assert_snapshot!(fails("parent"));
+    assert_output!(fails("parent"));
 }
 
 #[test]
 fn is_no_program() {
     let script = "run \"tests/nodes/no-such-program --port 8000\"\njoinServer 0\n";
-    insta::assert_snapshot!(Case { node: "mute", script, ..Case::default() }.fails());
+    assert_output!(Case { node: "mute", script, ..Case::default() }.fails());
 }
 
 #[test]
 fn is_a_file_that_is_no_program() {
     let script = "run \"tests/nodes/mute.sh\"\njoinServer 0\n";
-    insta::assert_snapshot!(Case { node: "mute", script, ..Case::default() }.fails());
+    assert_output!(Case { node: "mute", script, ..Case::default() }.fails());
 }
 
 /// An included server is killed from outside between two steps.
@@ -505,7 +506,7 @@ fn is_killed_from_outside() {
     let parent = run.process();
     let output = run.end();
     wait_until("no process is left", || !is_anything_left(parent, &program.mark()));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 // The end of a run.
@@ -514,25 +515,23 @@ fn is_killed_from_outside() {
 #[test]
 fn kills_a_client_at_the_end() {
     let script = "joinServer 0\njoinClient 1 0\nprintStore 0\n";
-    insta::assert_snapshot!(Case { node: "kills_a_client_at_the_end", script, ..Case::default() }.fails());
+    assert_output!(Case { node: "kills_a_client_at_the_end", script, ..Case::default() }.fails());
 }
 
 #[test]
 #[ignore = "slow"]
 fn does_not_leave() {
-    insta::assert_snapshot!(
-        Case { node: "stubborn", script: "joinServer 0\njoinServer 1\n", ..Case::default() }.fails()
-    );
+    assert_output!(Case { node: "stubborn", script: "joinServer 0\njoinServer 1\n", ..Case::default() }.fails());
 }
 
 #[test]
 fn speaks_at_the_end_of_its_input() {
-    insta::assert_snapshot!(Case { node: "last_word", script: "joinServer 0\n", ..Case::default() }.fails());
+    assert_output!(Case { node: "last_word", script: "joinServer 0\n", ..Case::default() }.fails());
 }
 
 #[test]
 fn fails_at_the_end_of_its_input() {
-    insta::assert_snapshot!(Case { node: "bad_end", script: "joinServer 0\n", ..Case::default() }.fails());
+    assert_output!(Case { node: "bad_end", script: "joinServer 0\n", ..Case::default() }.fails());
 }
 
 /// This is no violation. The process is ended, and the master does not wait for the end of its output.
@@ -559,7 +558,7 @@ fn an_interrupted_run_leaves_nothing_behind() {
         kill(parent, signal);
         let output = run.end();
         wait_until("no process is left", || !is_anything_left(parent, &case.mark()));
-        insta::assert_snapshot!("an_interrupted_run_leaves_nothing_behind", golden(&output));
+        assert_output!("an_interrupted_run_leaves_nothing_behind", golden(&output));
     }
 }
 

@@ -5,6 +5,7 @@ use std::process::Command;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Only s1 is at fault: s2 first listens for itself and then for all, and s3 needs longer than anyone waits for s1.
 #[needs(python3, namespaces, tun, ptrace)]
@@ -16,7 +17,7 @@ cluster servers=3
 "#;
     for time in ["virtual", "wall"] {
         let said = golden(&Run::start(&["--time", time], script).end()).replace(time, "TIME");
-        insta::assert_snapshot!("a_server_that_listens_for_itself_only_is_reported_at_once", said);
+        assert_output!("a_server_that_listens_for_itself_only_is_reported_at_once", said);
     }
     // The run lasts as long as s3 needs, and not the 20 s for which others are waited for.
     let transcript = Run::start(&["-v", "--time", "virtual"], script).end();
@@ -29,7 +30,7 @@ cluster servers=3
 #[test]
 fn a_server_that_listens_elsewhere_is_told_where() {
     let script = "run \"python3 -m http.server 8080 --bind 0.0.0.0\" port=80\ncluster servers=1\n";
-    insta::assert_snapshot!(golden(&Run::start(&["--time", "virtual"], script).end()));
+    assert_output!(golden(&Run::start(&["--time", "virtual"], script).end()));
 }
 
 #[needs(namespaces, tun, ptrace)]

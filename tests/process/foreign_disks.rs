@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Returns what `master` prints for a script that has to pass.
 fn passes(script: String) -> String {
@@ -21,7 +22,7 @@ fn a_server_for_the_shell_comes_back_with_what_it_synced() {
     let script = "joinServer 0\njoinClient 2 0\nput 2 a 1\ncrash 0\nrestart 0\nprintStore 0\njoinClient 2 0\nput 2 b 2\n\
                   kill 0\nrestart 0\nprintStore 0\njoinClient 2 0\ncrash 0 after 1 output\nput 2 c 3\nrestart 0\n\
                   printStore 0\njoinClient 2 0\ncrash 0 after 2 outputs\nput 2 d 4\nrestart 0\nprintStore 0\n";
-    insta::assert_snapshot!(passes(KEEPS.to_owned() + script));
+    assert_output!(passes(KEEPS.to_owned() + script));
 }
 
 #[test]
@@ -30,13 +31,13 @@ fn a_server_for_the_shell_cuts_off_what_was_torn_and_loses_what_a_lie_left_undon
                   printStore 0\njoinClient 2 0\nput 2 b 2\ncrash 0\nrestart 0\nprintStore 0\ndisk 0 lie\njoinClient 2 0\n\
                   put 2 lost 3\ncrash 0\ndisk 0 heal\nrestart 0\nprintStore 0\nkill 0\ndisk 0 wipe\nrestart 0\n\
                   printStore 0\njoinClient 2 0\nput 2 anew 4\nprintStore 0\n";
-    insta::assert_snapshot!(passes(KEEPS.to_owned() + script));
+    assert_output!(passes(KEEPS.to_owned() + script));
 }
 
 #[test]
 fn a_slow_disk_holds_the_answers_of_a_server_for_the_shell_back() {
     let script = "joinServer 0\njoinClient 2 0\ndisk 0 slow 50ms\nput 2 a 1\ndisk 0 heal\nput 2 b 2\nprintStore 0\n";
-    insta::assert_snapshot!(passes(KEEPS.to_owned() + script));
+    assert_output!(passes(KEEPS.to_owned() + script));
 }
 
 /// A script has the same effects on an included server, and on the same server run as a user's program.

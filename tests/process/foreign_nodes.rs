@@ -16,6 +16,7 @@ use test_needs::needs;
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::manual::Page;
+use crate::support::messages::message;
 use crate::support::waiting::with_sufficient_limit;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
@@ -756,7 +757,7 @@ fn how_a_node_fails_is_said() {
         ("read -r line; printf '{'", "wrote an incomplete line (no trailing newline), and then died: exit status 0"),
         ("exec >&-; exec sleep 600", "s0 closed its standard output but did not exit"),
         (". tests/nodes/node.sh; read -r line; accept; yes \"$(say s0 '{\"type\":\"x\"}')\"", "more than 100000 lines"),
-        ("echo last words >&2; exit 1", "the last lines that the node logged:\n  | last words\n"),
+        ("echo last words >&2; exit 1", &format!("{}\n  | last words\n", message("log-tail", &[]))),
         (leave.as_str(), "when its standard input was closed: exit status 4 (expected exit status 0)"),
     ];
     for (line, sentence) in cases {
@@ -764,8 +765,8 @@ fn how_a_node_fails_is_said() {
         run(&script).assert(3, sentence);
     }
     let silent = run_line(&["sleep", "600"]) + "joinServer 0\n";
-    let given = "s0 did not finish handling an input within 1 s (--step-limit)\n  input: {\"src\":\"master\"";
-    run_with(&["--step-limit", "1"], &silent).assert(3, given);
+    let given = format!("{}\n  input: {{\"src\":\"master\"", message("step-limit", &["s0", "1"]));
+    run_with(&["--step-limit", "1"], &silent).assert(3, &given);
     let half = run_line(&["sh", "-c", "read -r line; printf '{}'; read -r line"]) + "joinServer 0\n";
     let (_, half) = with_sufficient_limit("s0 wrote an incomplete line", |seconds| fails_at_step_limit(seconds, &half));
     assert!(!half.contains("it wrote no output"), "{half}");
@@ -784,7 +785,7 @@ fn a_search_has_a_step_limit_too() {
     fs::write(&script, run_line(&["sleep", "600"]) + "joinServer 0\n").unwrap();
     let output =
         run_with(&["explore", "--script", script.path().to_str().unwrap(), "--step-limit", "1", "-j", "1"], "");
-    output.assert(2, "s0 did not finish handling an input within 1 s (--step-limit)");
+    output.assert(2, &message("step-limit", &["s0", "1"]));
 }
 
 /// The time limit also applies to steps after one that a node did not end because of a disk fault.
@@ -793,7 +794,7 @@ fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk
     let silent = run_line(&["sleep", "600"]);
     let script = format!("joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n{silent}joinServer 2\n");
     let (seconds, said) = with_sufficient_limit("joinServer 2", |seconds| fails_at_step_limit(seconds, &script));
-    assert!(said.contains(&format!("s2 did not finish handling an input within {seconds} s")), "{said}");
+    assert!(said.contains(&message("step-limit", &["s2", seconds])), "{said}");
 }
 
 #[test]
@@ -815,7 +816,7 @@ fn a_node_that_dies_of_a_line_is_reported_with_the_line() {
 #[test]
 fn a_program_that_cannot_be_run_is_named() {
     run("run \"/no/such/program --flag\"\njoinServer 0\n")
-        .assert(3, "could not start the program `/no/such/program`: No such file");
+        .assert(3, &format!("{} `/no/such/program`: No such file", message("cannot-start", &[])));
 }
 
 /// The line is as long as the limit allows. The master adds fields to it for the recipient, which must accept the

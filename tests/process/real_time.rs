@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::message;
 
 /// Runs a script whose servers are shell scripts. Returns what it prints, and how long it took.
 fn said(options: &[&str], script: &str) -> (String, Duration) {
@@ -80,7 +81,7 @@ fn nodes_that_work_side_by_side_do_what_the_trace_says() {
     assert!(ran.status.success(), "{}", golden(&ran));
     let replayed = golden(&Run::start(&["replay", &record], "").end());
     assert!(replayed.starts_with("exit code: 0\n"), "{replayed}");
-    assert!(replayed.contains("of 23 nodes with identical output"), "{replayed}");
+    assert!(replayed.contains(&format!("of 23 nodes {}", message("replay-matches", &[]))), "{replayed}");
 }
 
 /// Only consecutive operations are given to their clients together. Any other command first lets them begin.

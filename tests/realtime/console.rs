@@ -13,6 +13,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_sim::experiment::ShownState;
 use splitbrain_standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
+use crate::support::messages::assert_output;
 use crate::support::pseudo_terminal::seen::Seen;
 use crate::support::waiting::wait_until;
 
@@ -208,7 +209,7 @@ fn said(node: NodeName, lines: &[&str]) -> String {
 
 #[test]
 fn mistakes_at_the_console_of_a_client() {
-    insta::assert_snapshot!(said(
+    assert_output!(said(
         NodeName::client(1),
         &[
             "get [a]",
@@ -230,7 +231,7 @@ fn mistakes_at_the_console_of_a_client() {
 
 #[test]
 fn mistakes_at_the_console_of_a_server() {
-    insta::assert_snapshot!(said(
+    assert_output!(said(
         NodeName::server(1),
         &[
             "put 'a' 1",
@@ -254,5 +255,5 @@ fn mistakes_at_the_console_of_a_server() {
 fn help_at_a_console() {
     let server = said(NodeName::server(1), &["help", "help failLink", " help nominate"]);
     let client = said(NodeName::client(1), &["help", "help Operation", "help e"]);
-    insta::assert_snapshot!(format!("{server}\n{client}"));
+    assert_output!(format!("{server}\n{client}"));
 }

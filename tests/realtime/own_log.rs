@@ -11,6 +11,8 @@ use std::process::{Child, Command, Output, Stdio};
 use splitbrain_protocols::node::log::frame;
 use tempfile::{TempDir, tempdir};
 
+use crate::support::messages::assert_output;
+
 /// The first line that a server gets.
 const INIT: &str = r#"{"src":"master","dest":"s1","now":0,"step":1,"body":{"type":"init","msg_id":1,"node_id":"s1","node_ids":["s1"],"lockstep":1,"seed":1,"incarnation":0,"timeouts":{"retry":300000}}}"#;
 
@@ -122,23 +124,23 @@ fn recovered(data: &Data) -> u64 {
 #[test]
 fn another_server() {
     let init = INIT.replace(r#""node_id":"s1""#, r#""node_id":"s2""#);
-    insta::assert_snapshot!(Data::written().refused(&[], &init));
+    assert_output!(Data::written().refused(&[], &init));
 }
 
 #[test]
 fn another_cluster() {
-    insta::assert_snapshot!(founded_by(r#"{"format":1,"protocol":"gossip","cluster":"of a friend","node":"s1"}"#));
+    assert_output!(founded_by(r#"{"format":1,"protocol":"gossip","cluster":"of a friend","node":"s1"}"#));
 }
 
 /// The server runs gossip, and the log belongs to another protocol.
 #[test]
 fn another_protocol() {
-    insta::assert_snapshot!(founded_by(r#"{"format":1,"protocol":"raft","cluster":"main","node":"s1"}"#));
+    assert_output!(founded_by(r#"{"format":1,"protocol":"raft","cluster":"main","node":"s1"}"#));
 }
 
 #[test]
 fn another_format() {
-    insta::assert_snapshot!(founded_by(r#"{"format":2,"protocol":"gossip","cluster":"main","node":"s1"}"#));
+    assert_output!(founded_by(r#"{"format":2,"protocol":"gossip","cluster":"main","node":"s1"}"#));
 }
 
 /// Returns what a server prints for a log that begins with this record.
@@ -157,7 +159,7 @@ fn a_file_that_is_no_log() {
     let data = Data::absent();
     fs::create_dir(&data.folder).unwrap();
     fs::write(data.log(), "2026-01-01 12:00:00 started\n").unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
 }
 
 #[test]
@@ -170,7 +172,7 @@ fn a_record_that_was_tampered_with() {
     frame::write(0, &[owner, life, write].map(|record| record.as_bytes().to_vec()), &mut log);
     fs::create_dir(&data.folder).unwrap();
     fs::write(data.log(), log).unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
 }
 
 #[test]
@@ -179,7 +181,7 @@ fn a_corrupt_frame() {
     let mut bytes = data.bytes();
     bytes[700] ^= 1;
     fs::write(data.log(), bytes).unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
 }
 
 /// A torn frame is no reason to refuse the log, because it was never acknowledged.
@@ -203,7 +205,7 @@ fn two_servers_on_one_folder() {
     // A server that has answered has locked its folder.
     let mut said = [0];
     std::io::Read::read_exact(first.stdout.as_mut().unwrap(), &mut said).unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
     writeln!(input, "{}", write(4, "goes on")).unwrap();
     drop(input);
     assert!(first.wait_with_output().unwrap().status.success(), "the first one is not disturbed");
@@ -214,14 +216,14 @@ fn two_servers_on_one_folder() {
 fn a_file_in_place_of_the_folder() {
     let data = Data::absent();
     fs::write(&data.folder, "mine").unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
 }
 
 #[test]
 fn a_folder_in_place_of_the_log() {
     let data = Data::absent();
     fs::create_dir_all(data.log().join("deeper")).unwrap();
-    insta::assert_snapshot!(data.refused(&[], INIT));
+    assert_output!(data.refused(&[], INIT));
 }
 
 /// Tests may run as root, for whom permissions do not matter. Not even root can create a folder here.
@@ -230,7 +232,7 @@ fn where_no_folder_can_be() {
     let folder = Path::new("/proc/self/data");
     let mut command = Command::new(env!("CARGO_BIN_EXE_server"));
     let output = talk(command.arg("--data").arg(folder), &[INIT.to_owned()]);
-    insta::assert_snapshot!(golden(&output, folder));
+    assert_output!(golden(&output, folder));
 }
 
 /// Runs a server with a limit on the size of files, which has the effect of a full disk.
@@ -266,8 +268,6 @@ fn a_full_disk() {
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains(r#""in_reply_to":1,"stamp""#) && !said.contains(r#""in_reply_to":2"#), "{said}");
     assert_eq!(data.bytes().len(), usize::try_from(blocks).unwrap() * block, "a part of the frame is there");
-    insta::assert_snapshot!(
-        String::from_utf8_lossy(&output.stderr).replace(&data.folder.display().to_string(), "[data]")
-    );
+    assert_output!(String::from_utf8_lossy(&output.stderr).replace(&data.folder.display().to_string(), "[data]"));
     assert_eq!(recovered(&data), 1, "when there is room again");
 }

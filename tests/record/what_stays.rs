@@ -10,6 +10,7 @@ use test_needs::needs;
 
 use super::{Place, Record, assert_golden};
 use crate::support::binary::{Run, golden, kill, master_in, record_of};
+use crate::support::messages::message;
 use crate::support::waiting::wait_until;
 
 const SCRIPT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
@@ -95,7 +96,7 @@ fn the_line_that_repeats_a_run_does() {
     let place = Place::new();
     let output = place.master(&["-v", "--out", "my out"], SCRIPT);
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
-    let input = "< SCRIPT (to rerun, first save the piped script as the file SCRIPT)";
+    let input = message("piped-script", &[]);
     assert_eq!(err, format!("repeat: master --transcript --out 'my out' --force {input}\n"));
     let record = Record::read(&place.path("my out"));
     assert_eq!(place.master(&["-v", "--out", "my out", "--force"], SCRIPT).stderr, output.stderr);

@@ -11,6 +11,7 @@ use std::process::{Command, Output, Stdio};
 use splitbrain_core::base::limits;
 
 use crate::support::binary::{Run, assert_left, golden};
+use crate::support::messages::{assert_output, message};
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";
@@ -41,14 +42,14 @@ fn a_program_is_no_script() {
     let said = refused(program);
     let sentence =
         "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
-    assert!(said.contains(&format!("{sentence}\n1 error; nothing was started\n")), "{said}");
+    assert!(said.contains(&format!("{sentence}\n1 error; {}\n", message("nothing-started", &[]))), "{said}");
 }
 
 #[test]
 fn what_a_run_has_left_is_no_script() {
     let said = ["history", "trace"]
         .map(|format| refused(format!("{{\"format\":\"splitbrain {format}\",\"version\":1}}\n{{\"event\":1}}\n")));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 /// Returns what `master` prints for a script that it has to execute without any message.
@@ -63,17 +64,17 @@ fn carried_out(script: impl Into<Vec<u8>>) -> String {
 
 #[test]
 fn an_unknown_command_near_a_known_one() {
-    insta::assert_snapshot!(refused("joinSrever 0\nprintstore 0\n"));
+    assert_output!(refused("joinSrever 0\nprintstore 0\n"));
 }
 
 #[test]
 fn an_unknown_command_near_none() {
-    insta::assert_snapshot!(refused("SELECT * FROM store;\n"));
+    assert_output!(refused("SELECT * FROM store;\n"));
 }
 
 #[test]
 fn quotes_in_a_value() {
-    insta::assert_snapshot!(refused(format!("{NODES}put 2 title \"two words\" more\n")));
+    assert_output!(refused(format!("{NODES}put 2 title \"two words\" more\n")));
 }
 
 // Several things at once, and things that wait.
@@ -83,22 +84,22 @@ fn operations_that_cannot_be_begun() {
     let lines = "async a put 2 x 1\nasync = put 2 x 1\nasync 1a = put 2 x 1\nasync a =\nasync\nasync b = wait 2s\n\
                  async c = kill 0\nasync d = async e = get 2 x\nasync(f = put 2 x 1)\nasync g = put 2 x\n\
                  async h = put(2, x, 1\nasync i = exit\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
 fn operations_that_cannot_be_awaited() {
     let lines =
         "async first = get 2 x\nasync first = get 2 y\nawait frist\nawait second\nawait first\nawait first\nawait\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
-    insta::assert_snapshot!("operations_when_there_is_none", refused(format!("{NODES}await a\n")));
+    assert_output!(refused(format!("{NODES}{lines}")));
+    assert_output!("operations_when_there_is_none", refused(format!("{NODES}await a\n")));
 }
 
 #[test]
 fn blocks_that_are_none() {
-    insta::assert_snapshot!(refused(format!("{NODES}end\npar\nput 2 x 1\nwait 1s\npar\nexit\nend\nend\n")));
-    insta::assert_snapshot!("a_block_without_end", refused(format!("{NODES}par\nput 2 x 1\n")));
-    insta::assert_snapshot!("an_end_behind_exit", refused(format!("{NODES}par\nput 2 x 1\nexit\nend\n")));
+    assert_output!(refused(format!("{NODES}end\npar\nput 2 x 1\nwait 1s\npar\nexit\nend\nend\n")));
+    assert_output!("a_block_without_end", refused(format!("{NODES}par\nput 2 x 1\n")));
+    assert_output!("an_end_behind_exit", refused(format!("{NODES}par\nput 2 x 1\nexit\nend\n")));
 }
 
 #[test]
@@ -108,15 +109,15 @@ fn conditions_that_are_none() {
                  when 0 sends write to 1: wait 1s\nwhen 0 sends write to 1: put 2 x 1\nwhen 0 sends write to 1: par\n\
                  when 0 sends write to 1: joinServer 7\nwhen 0 sends write to 1: seed 7\nwhen\n\
                  when 0 sends write to 1: nothing\nwhen 0 sends write to 1: # cut 0 1\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
     let deaths = "when 0 dies\nwhen 0 dies cut 0 1\nwhen 9 dies: cut 0 1\nwhen 0 dies: wait 1s\nwhen 0 dies:\nwhen dies: cut 0 1\n";
-    insta::assert_snapshot!("conditions_that_are_no_deaths", refused(format!("{NODES}{deaths}")));
+    assert_output!("conditions_that_are_no_deaths", refused(format!("{NODES}{deaths}")));
 }
 
 #[test]
 fn conditions_within_conditions_without_end() {
     let many = "when 0 sends write to 1: ".repeat(10_000);
-    insta::assert_snapshot!(refused(format!("{NODES}{many}cut 0 1\n")));
+    assert_output!(refused(format!("{NODES}{many}cut 0 1\n")));
 }
 
 #[test]
@@ -127,7 +128,7 @@ fn snapshots_that_cannot_be_taken() {
          snapshot a\nwhen 0 dies: snapshot a\nsnapshot b of=2\nsnapshot c of=9\nsnapshot d parts=stores\n\
          snapshot e parts=store,store\nsnapshot f parts=\nsnapshot g 0\nsnapshot h of=leader\nc2: snapshot i\n"
     );
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
@@ -142,8 +143,8 @@ fn expectations_that_are_none() {
                  expect alive 0 within\nexpect alive 0 within 5\nexpect alive 0 because\nexpect alive 0 \"open\n\
                  expect alive 0 \"a\" within 5s\nexpect alive 0 within 5s within 6s\nexpect alive 0 \"a\" \"b\"\n\
                  when 0 dies: expect alive 1\npar\nexpect alive 0\nend\ns0: expect alive 0\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
-    insta::assert_snapshot!(
+    assert_output!(refused(format!("{NODES}{lines}")));
+    assert_output!(
         "expectations_of_leaders_where_nobody_leads",
         refused(format!("{NODES}expect leader count == 1\nexpect not leader == 0\nexpect stores equal followers\n"))
     );
@@ -153,7 +154,7 @@ fn expectations_that_are_none() {
 fn commands_that_cannot_be_said_to_fail() {
     let lines = "!\n! expect alive 0\n! ! kill 0\n!frobnicate\n!(kill 0)\n! seed 7\n! exit\n! snapshot a\n! joinServer 7\n\
                  async a = ! put 2 x 1\nwhen 0 dies: ! kill 0\npar\n! kill 0\nend\n! par\nfail put 2 x 1\ns0: ! kill\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
@@ -161,14 +162,14 @@ fn crashes_at_messages_that_are_none() {
     let lines = "crash 0 when\ncrash 0 when sends\ncrash 0 when sends write\ncrash 0 when sends write to\n\
                  crash 0 when sends write to 9\ncrash 0 when sends write to 1 now\ncrash 0 when 1 sends write to 0\n\
                  crash 0 when sends write at 1\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
 fn consoles_that_are_none() {
     let lines = "s1:\ns0: put x 1\nc2: printStore\ns0: printStore 1\ns9: printStore\nc2: joinServer 7\nc2: stabilize\n\
                  s1: cut\nc2: cut 0\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
@@ -176,7 +177,7 @@ fn commands_that_a_console_does_not_have() {
     let lines = "s1: prnt bc\ns1: print blokchain\ns1: print\nc1: Operation(gett, 'a')\ns1: Operation(get, 'a')\nc1: print bc\n\
                  c1: printKVStroe\ns1: frobnicate\ns1: failLink\ns1: failLink 9004\ns1: failLink(1, 2, 3)\nc7: failLink 1 2\n\
                  s7: failLink 1 2\nc1: reconnect c1\ns1: reconnect 2 9\ns1: e 2\nOperation(get, 'a')\nprint bc\n";
-    insta::assert_snapshot!(refused(format!("cluster servers=3 clients=1\n{lines}")));
+    assert_output!(refused(format!("cluster servers=3 clients=1\n{lines}")));
 }
 
 #[test]
@@ -228,27 +229,27 @@ fn literals_that_are_none() {
         "get größe # a comment, after a text that is right",
     ];
     let lines: String = lines.iter().map(|line| format!("c1: {line}\n")).collect();
-    insta::assert_snapshot!(refused(format!("cluster servers=3 clients=1\n{lines}")));
+    assert_output!(refused(format!("cluster servers=3 clients=1\n{lines}")));
 }
 
 #[test]
 fn two_commands_on_one_line() {
     let lines = "joinServer 0; joinServer 1; joinClient 2 0\nput 2 a 1; get 2 a\nget 2 a && heal\n2: put a 1;2: get a\n\
                  put 2 a; # get 2 a; get 2 a\nexpect stores equal 7 \"heal; heal\"\nget 2 a\n";
-    insta::assert_snapshot!(refused(lines));
+    assert_output!(refused(lines));
 }
 
 #[test]
 fn slips_of_the_first_day() {
     let lines = "put a 1\nget a\nput c1, a, 1\nput c1: a 1\nkill server 1\ncrash server1\nget client1 a\nclient1: put x 1\n\
                  c1. put x 1\njoin server 0\nkil server 1\ns1: printbc\n";
-    insta::assert_snapshot!(refused(format!("cluster servers=3 clients=1\n{lines}")));
+    assert_output!(refused(format!("cluster servers=3 clients=1\n{lines}")));
 }
 
 #[test]
 fn claims_that_are_near_others() {
     let lines = "expect chain equal\nexpect store equal\nexpect chains 0 prefix-of 1\nexpect stores are equal\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
@@ -261,7 +262,7 @@ fn literals_beyond_the_limits() {
         format!("c1: put 'long' {}", "9".repeat(limits::LITERAL_DIGITS + 1)),
         format!("c1: put 'hexadecimal' 0x{}", "f".repeat(5_000)),
     ];
-    insta::assert_snapshot!(refused(format!("{cluster}{}\n", lines.join("\n"))));
+    assert_output!(refused(format!("{cluster}{}\n", lines.join("\n"))));
     let digits = "9".repeat(limits::LITERAL_DIGITS);
     let whole = format!("{}{}", "[".repeat(limits::LITERAL_DEPTH), "]".repeat(limits::LITERAL_DEPTH));
     let printed = carried_out(format!("{cluster}c1: put {whole} {digits}\nc1: get {whole}\n"));
@@ -272,8 +273,8 @@ fn literals_beyond_the_limits() {
 fn messages_of_types_that_nobody_sends() {
     let paxos = "cluster servers=2 clients=1 protocol=multi-paxos\n";
     let lines = "drop promse s1 s2\nwhen s1 sends stabilize to *: kill s1\ncrash s1 when sends frob to s2\n";
-    insta::assert_snapshot!(refused(format!("{paxos}{lines}hold next 2 Accepted s1 s2\n")));
-    insta::assert_snapshot!(refused(format!("{NODES}drop accept 0 1\n")));
+    assert_output!(refused(format!("{paxos}{lines}hold next 2 Accepted s1 s2\n")));
+    assert_output!(refused(format!("{NODES}drop accept 0 1\n")));
 }
 
 /// The message types of a user's program are not known, and a fault may precede the command that names the program.
@@ -285,14 +286,14 @@ fn messages_of_types_that_a_program_of_ones_own_may_send() {
 
 #[test]
 fn commands_about_a_leader_where_nobody_leads() {
-    insta::assert_snapshot!(refused(format!("{NODES}printLeader\nprintRole 0\nnominate 0\nwhen 0 dies: nominate 1\n")));
+    assert_output!(refused(format!("{NODES}printLeader\nprintRole 0\nnominate 0\nwhen 0 dies: nominate 1\n")));
 }
 
 /// A script for several protocols has to be valid under each of them, whichever is run.
 #[test]
 fn what_has_no_meaning_under_one_of_several_protocols() {
     let both = "protocol multi-paxos gossip\ncluster servers=3 clients=1\n";
-    insta::assert_snapshot!(refused(format!("{both}crash leader\nnominate 1\ndrop promise s1 s2\nhold write s1 s2\n")));
+    assert_output!(refused(format!("{both}crash leader\nnominate 1\ndrop promise s1 s2\nhold write s1 s2\n")));
     let output = master(&["--protocol", "multi-paxos"], format!("{both}wait 1s\nnominate 1\n"));
     assert_eq!(output.status.code(), Some(0), "one that is chosen is the only one\n{}", golden(&output));
 }
@@ -312,7 +313,7 @@ fn the_first_of_several_protocols_runs() {
 
 #[test]
 fn protocols_in_a_list_that_is_not_right() {
-    insta::assert_snapshot!(
+    assert_output!(
         refused("protocol multi-paxos gosip multi-paxos\n") + &refused("cluster servers=2 protocol=gossip,,gossip\n")
     );
 }
@@ -321,50 +322,48 @@ fn protocols_in_a_list_that_is_not_right() {
 fn parts_that_nobody_plays() {
     let lines = "crash leader\npause followers\nwhen 0 sends write to 1: kill leader\npartition leader | majority\n\
                  cut leader -> *\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
     let lines = "crash ledaer\npause 0,nobody\nput random x 1\njoinServer majority\npartition majority | majority\n";
-    insta::assert_snapshot!("parts_that_are_none", refused(format!("{NODES}{lines}")));
+    assert_output!("parts_that_are_none", refused(format!("{NODES}{lines}")));
 }
 
 // A cluster.
 
 #[test]
 fn a_cluster_with_keys_that_are_not_right() {
-    insta::assert_snapshot!(refused(
+    assert_output!(refused(
         "cluster servrs=5 clients=two clients=1 protocol= 7 seed =7 =3 size=3\nput 2 a 1\nkill s8\n"
     ));
 }
 
 #[test]
 fn a_cluster_without_servers() {
-    insta::assert_snapshot!(refused("cluster clients=2\nprintStore 1\n"));
+    assert_output!(refused("cluster clients=2\nprintStore 1\n"));
 }
 
 #[test]
 fn a_cluster_that_is_too_large_or_empty() {
-    insta::assert_snapshot!(
-        refused("cluster servers=101 clients=0101\n") + &refused("cluster(servers=0, clients=-1)\n")
-    );
+    assert_output!(refused("cluster servers=101 clients=0101\n") + &refused("cluster(servers=0, clients=-1)\n"));
 }
 
 #[test]
 fn a_cluster_that_comes_too_late_and_twice() {
-    insta::assert_snapshot!(refused("joinServer 1\ncluster servers=2\ncluster servers=3\nput c1 a 1\n"));
+    assert_output!(refused("joinServer 1\ncluster servers=2\ncluster servers=3\nput c1 a 1\n"));
 }
 
 #[test]
 fn a_setting_in_a_cluster_and_on_a_line_of_its_own() {
-    insta::assert_snapshot!(refused("seed 1\ncluster servers=2 seed=7 protocol=gossip\nprotocol gossip\n"));
+    assert_output!(refused("seed 1\ncluster servers=2 seed=7 protocol=gossip\nprotocol gossip\n"));
 }
 
 #[test]
 fn a_setting_in_a_cluster_after_the_first_step() {
-    insta::assert_snapshot!(refused("run \"python3 server.py\"\ncluster servers=2 protocol=gossip\n"));
+    assert_output!(refused("run \"python3 server.py\"\ncluster servers=2 protocol=gossip\n"));
 }
 
 #[test]
 fn ids_in_a_cluster_that_are_not_there() {
-    insta::assert_snapshot!(refused(
+    assert_output!(refused(
         "cluster servers=2 clients=3\nput 4 a 1\nprintStore c1\nprintStore 3\ncut 1 3\ncut s1 c4\njoinServer 4\nput c4 a 1\n"
     ));
 }
@@ -373,37 +372,37 @@ fn ids_in_a_cluster_that_are_not_there() {
 
 #[test]
 fn an_unknown_id() {
-    insta::assert_snapshot!(refused(format!("{NODES}killServer 7\n")));
+    assert_output!(refused(format!("{NODES}killServer 7\n")));
 }
 
 #[test]
 fn a_client_name_for_a_server() {
-    insta::assert_snapshot!(refused(format!("{NODES}put c1 a 1\n")));
+    assert_output!(refused(format!("{NODES}put c1 a 1\n")));
 }
 
 #[test]
 fn an_id_that_is_no_number() {
-    insta::assert_snapshot!(refused("joinServer one\njoinServer -1\njoinServer 01\njoinServer s4294967296\n"));
+    assert_output!(refused("joinServer one\njoinServer -1\njoinServer 01\njoinServer s4294967296\n"));
 }
 
 #[test]
 fn a_link_between_clients() {
-    insta::assert_snapshot!(refused(format!("{NODES}createConnection 2 3\n")));
+    assert_output!(refused(format!("{NODES}createConnection 2 3\n")));
 }
 
 #[test]
 fn a_link_with_itself() {
-    insta::assert_snapshot!(refused(format!("{NODES}breakConnection 1 s1\n")));
+    assert_output!(refused(format!("{NODES}breakConnection 1 s1\n")));
 }
 
 #[test]
 fn a_put_through_a_server() {
-    insta::assert_snapshot!(refused(format!("{NODES}put 0 a 1\n")));
+    assert_output!(refused(format!("{NODES}put 0 a 1\n")));
 }
 
 #[test]
 fn a_store_of_a_client() {
-    insta::assert_snapshot!(refused(format!("{NODES}printStore 2\n")));
+    assert_output!(refused(format!("{NODES}printStore 2\n")));
 }
 
 // Crashes and disks.
@@ -411,46 +410,46 @@ fn a_store_of_a_client() {
 #[test]
 fn crashes_that_do_not_say_when() {
     let ends = ["after", "after x outputs", "after 3", "after 3 messages", "after -1 outputs", "after 1.5 outputs"];
-    insta::assert_snapshot!(refused(lines_of("crash 1", &ends)));
+    assert_output!(refused(lines_of("crash 1", &ends)));
 }
 
 #[test]
 fn crashes_with_words_too_many() {
     let ends = ["3 outputs", "before 3 outputs", "after 3 outputs now", "after 3 outputs after 4 outputs", "now"];
-    insta::assert_snapshot!(refused(lines_of("crash 1", &ends)));
+    assert_output!(refused(lines_of("crash 1", &ends)));
 }
 
 #[test]
 fn a_count_that_is_too_great() {
-    insta::assert_snapshot!(refused(lines_of("crash 1", &["after 18446744073709551616 outputs"])));
+    assert_output!(refused(lines_of("crash 1", &["after 18446744073709551616 outputs"])));
 }
 
 #[test]
 fn faults_of_a_disk_that_are_none() {
     let ends = ["", "slwo 50ms", "corrupt", "Lie", "slow", "slow fast", "slow 50", "flip", "flip -1", "flip 0x10"];
-    insta::assert_snapshot!(refused(lines_of("disk 1", &ends)));
+    assert_output!(refused(lines_of("disk 1", &ends)));
 }
 
 #[test]
 fn faults_of_a_disk_with_words_too_many() {
     let ends = ["lie lie", "lie 50ms", "flip 1 2", "slow 50ms 60ms", "heal lie"];
-    insta::assert_snapshot!(refused(lines_of("disk 1", &ends)));
+    assert_output!(refused(lines_of("disk 1", &ends)));
 }
 
 #[test]
 fn clients_crash_not_and_have_no_disk() {
-    insta::assert_snapshot!(refused(format!("{NODES}crash 2\ncrash c3 after 1 output\nrestart 2\ndisk 3 full\n")));
+    assert_output!(refused(format!("{NODES}crash 2\ncrash c3 after 1 output\nrestart 2\ndisk 3 full\n")));
 }
 
 #[test]
 fn crashes_and_disks_of_nobody() {
-    insta::assert_snapshot!(refused(format!("{NODES}crash\ncrash 7\nrestart\ndisk\ndisk 7 lie\ndisk lie 1\n")));
+    assert_output!(refused(format!("{NODES}crash\ncrash 7\nrestart\ndisk\ndisk 7 lie\ndisk lie 1\n")));
 }
 
 #[test]
 fn crashes_and_disks_in_parentheses() {
     let script = "crash(1, after, 3, outputs, now)\ncrash(1, after 3 outputs)\ndisk(1, slow)\ndisk(1, flip, x)\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{script}")));
+    assert_output!(refused(format!("{NODES}{script}")));
 }
 
 // Pauses.
@@ -458,7 +457,7 @@ fn crashes_and_disks_in_parentheses() {
 #[test]
 fn pauses_of_nobody_and_of_clients() {
     let script = "pause\npause 7\npause 2\npause 0 1\npause 0 5s\nresume\nresume c3\nresume(0, 1)\npuase 0\nresmue 0\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{script}")));
+    assert_output!(refused(format!("{NODES}{script}")));
 }
 
 // Clocks.
@@ -467,31 +466,31 @@ fn pauses_of_nobody_and_of_clients() {
 fn changes_of_a_clock_that_are_none() {
     let ends =
         ["", "1.5", "+5s", "rat 2", "stop", "rate", "jump", "rate jump", "rate 1.5 2", "jump +5s 1s", "rate +5s"];
-    insta::assert_snapshot!(refused(lines_of("clock 1", &ends)));
+    assert_output!(refused(lines_of("clock 1", &ends)));
 }
 
 #[test]
 fn rates_of_a_clock_that_are_none() {
     let rates = ["-1", "+2", "2x", "150%", "1,5", ".5", "1.0000001", "0", "0.0009", "1000.1", "99999999999999999999"];
-    insta::assert_snapshot!(refused(lines_of("clock 1 rate", &rates)));
+    assert_output!(refused(lines_of("clock 1 rate", &rates)));
 }
 
 #[test]
 fn jumps_of_a_clock_that_are_none() {
     let offsets = ["5s", "5", "+5", "- 5s", "+-5s", "-0.5us", "+1000001s", "back"];
-    insta::assert_snapshot!(refused(lines_of("clock 1 jump", &offsets)));
+    assert_output!(refused(lines_of("clock 1 jump", &offsets)));
 }
 
 #[test]
 fn invalid_dates() {
     let dates = ["today", "31.01.2030", "2030-01-31T12:00", "2030-02-30", "1969-01-01", "2030-01-31 12:00:00"];
-    insta::assert_snapshot!(dates.map(|date| refused(format!("date {date}\n"))).concat());
+    assert_output!(dates.map(|date| refused(format!("date {date}\n"))).concat());
 }
 
 #[test]
 fn clocks_of_nobody() {
     let script = "clock\nclock 7 rate 2\nclock c1 jump +5s\nclock rate 2\nclock(1, rate)\nclok 1 rate 2\n";
-    insta::assert_snapshot!(refused(format!("{NODES}{script}")));
+    assert_output!(refused(format!("{NODES}{script}")));
 }
 
 /// Returns a script with one line for each of these ends.
@@ -506,7 +505,7 @@ fn lines_of(beginning: &str, ends: &[&str]) -> String {
 fn durations_that_are_none() {
     let durations = ["5", "-5ms", "5 ms", "5sec", "1e3ms", "0.5us", "99999999999999999999s"];
     let lines: String = durations.iter().map(|duration| format!("wait {duration}\n")).collect();
-    insta::assert_snapshot!(refused(lines));
+    assert_output!(refused(lines));
 }
 
 #[test]
@@ -523,7 +522,7 @@ fn links_that_are_none() {
         "cut 9 *",
     ];
     let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
-    insta::assert_snapshot!(refused(format!("{NODES}joinClient 3 0\n{lines}")));
+    assert_output!(refused(format!("{NODES}joinClient 3 0\n{lines}")));
 }
 
 #[test]
@@ -543,49 +542,49 @@ fn losses_and_partitions_that_are_none() {
         "heal 1",
     ];
     let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
-    insta::assert_snapshot!(refused(format!("{NODES}{lines}")));
+    assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
 fn a_jitter_without_its_time() {
-    insta::assert_snapshot!(refused(format!("{NODES}delay 0 1 5ms jitter\n")));
+    assert_output!(refused(format!("{NODES}delay 0 1 5ms jitter\n")));
 }
 
 #[test]
 fn a_seed_that_is_negative() {
-    insta::assert_snapshot!(refused("seed -1\n"));
+    assert_output!(refused("seed -1\n"));
 }
 
 #[test]
 fn an_unknown_protocol() {
-    insta::assert_snapshot!(refused("protocol gosip\n"));
+    assert_output!(refused("protocol gosip\n"));
 }
 
 #[test]
 fn a_setting_after_a_step() {
-    insta::assert_snapshot!(refused("joinServer 0\nseed 7\n"));
+    assert_output!(refused("joinServer 0\nseed 7\n"));
 }
 
 #[test]
 fn a_setting_twice() {
-    insta::assert_snapshot!(refused("seed 7\nprotocol gossip\nseed 8\n"));
+    assert_output!(refused("seed 7\nprotocol gossip\nseed 8\n"));
 }
 
 #[test]
 fn a_program_without_quotes() {
-    insta::assert_snapshot!(refused("run python3 server.py\njoinServer 0\n"));
+    assert_output!(refused("run python3 server.py\njoinServer 0\n"));
 }
 
 #[test]
 fn programs_that_cannot_be_split() {
-    insta::assert_snapshot!(refused("run \"python3 'server.py\"\nrun \"\"\nrun \"python3\n"));
+    assert_output!(refused("run \"python3 'server.py\"\nrun \"\"\nrun \"python3\n"));
 }
 
 // What is no text.
 
 #[test]
 fn a_nul_byte() {
-    insta::assert_snapshot!(refused("joinServer 0\njoinServer 1\0\n"));
+    assert_output!(refused("joinServer 0\njoinServer 1\0\n"));
 }
 
 /// The parser of arguments suggests `-- -1` by default, which does not help after an option.
@@ -600,7 +599,7 @@ fn a_negative_number_is_refused_as_a_value() {
 #[test]
 fn a_script_in_utf_16() {
     let encoded = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    assert!(refused(encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains("did you mean `heal`?"));
+    assert!(refused(encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains(&message("suggestion", &["`heal`"])));
     assert!(refused(encoded("joinServer 0\r\n")).contains("uses another encoding"), "without a mark it is UTF-8");
 }
 
@@ -609,7 +608,7 @@ fn a_script_in_utf_16() {
 #[test]
 fn a_line_over_the_limit() {
     let value = "x".repeat(limits::SCRIPT_LINE_BYTES);
-    insta::assert_snapshot!(refused(format!("{NODES}put 2 a {value}\nget 2\n")));
+    assert_output!(refused(format!("{NODES}put 2 a {value}\nget 2\n")));
 }
 
 #[test]
@@ -618,7 +617,7 @@ fn a_script_over_the_limit() {
     let mut script = b"joinServer 0\n".to_vec();
     script.extend(b"wait 1us # and-once-more-for-as-long-as-it-takes-to-fill-a-whole-script\n".repeat(1_100_000));
     assert!(script.len() > limits::SCRIPT_BYTES);
-    insta::assert_snapshot!(refused(script));
+    assert_output!(refused(script));
 }
 
 // Several at once.
@@ -626,7 +625,7 @@ fn a_script_over_the_limit() {
 #[test]
 fn several_mistakes_in_the_order_of_the_script() {
     let script = "seed x\njoinServer 0\njoinClient 1 2\nput 1 a\nfoo\nget(1 a)\nstabilise\n";
-    insta::assert_snapshot!(refused(script));
+    assert_output!(refused(script));
 }
 
 #[test]
@@ -634,14 +633,14 @@ fn more_mistakes_than_are_shown() {
     let said = refused("frobnicate 1\n".repeat(limits::MISTAKES_SHOWN + 3));
     assert_eq!(said.matches("error: ").count(), limits::MISTAKES_SHOWN);
     let end = said.rmatch_indices('\n').nth(9).expect("many lines").0;
-    insta::assert_snapshot!(&said[end..]);
+    assert_output!(&said[end..]);
 }
 
 // Files.
 
 #[test]
 fn a_script_that_is_a_directory() {
-    insta::assert_snapshot!(refused_use(&["."], ""));
+    assert_output!(refused_use(&["."], ""));
     for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
         assert!(refused_use(words, "").contains("scripts` is a directory, not a script"), "{words:?}");
     }
@@ -649,12 +648,12 @@ fn a_script_that_is_a_directory() {
 
 #[test]
 fn a_script_that_is_missing() {
-    insta::assert_snapshot!(refused_use(&["no such/script.txt"], ""));
+    assert_output!(refused_use(&["no such/script.txt"], ""));
 }
 
 #[test]
 fn a_subcommand_that_is_misspelt() {
-    insta::assert_snapshot!(refused_use(&["tset"], ""));
+    assert_output!(refused_use(&["tset"], ""));
 }
 
 #[test]
@@ -664,7 +663,7 @@ fn a_mistake_in_a_file_names_the_file() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
     let output = command.arg("my script.txt").current_dir(folder.path()).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 // Streams that nobody reads.
@@ -698,12 +697,12 @@ enum Closed {
 #[test]
 fn a_closed_standard_output() {
     let script = format!("{NODES}put 2 a 1\nget 2 a\nget 2 b\nstabilize\n");
-    insta::assert_snapshot!(golden(&with_closed(Closed::Output, &[], &script)));
+    assert_output!(golden(&with_closed(Closed::Output, &[], &script)));
 }
 
 #[test]
 fn a_closed_standard_output_of_a_transcript() {
-    insta::assert_snapshot!(golden(&with_closed(Closed::Output, &["--transcript"], "joinServer 0\n")));
+    assert_output!(golden(&with_closed(Closed::Output, &["--transcript"], "joinServer 0\n")));
 }
 
 #[test]
@@ -712,60 +711,60 @@ fn a_closed_standard_output_of_help() {
     let (reader, writer) = pipe().unwrap();
     drop(reader);
     let child = command.args(["help", "commands"]).stdout(writer).stderr(Stdio::piped()).spawn().unwrap();
-    insta::assert_snapshot!(golden(&child.wait_with_output().unwrap()));
+    assert_output!(golden(&child.wait_with_output().unwrap()));
 }
 
 /// The run continues, because its results are on standard output.
 #[test]
 fn a_closed_standard_error() {
-    insta::assert_snapshot!(golden(&with_closed(Closed::Error, &[], &format!("{NODES}put 2 a 1\nget 2 a\n"))));
+    assert_output!(golden(&with_closed(Closed::Error, &[], &format!("{NODES}put 2 a 1\nget 2 a\n"))));
 }
 
 #[test]
 fn a_closed_standard_error_and_a_mistake() {
-    insta::assert_snapshot!(golden(&with_closed(Closed::Error, &[], "joinSever 0\n")));
+    assert_output!(golden(&with_closed(Closed::Error, &[], "joinSever 0\n")));
 }
 
 // Options.
 
 #[test]
 fn a_seed_option_that_is_no_seed() {
-    insta::assert_snapshot!(refused_use(&["--seed", "x"], "joinServer 0\n"));
+    assert_output!(refused_use(&["--seed", "x"], "joinServer 0\n"));
 }
 
 #[test]
 fn a_protocol_option_that_is_none() {
-    insta::assert_snapshot!(refused_use(&["--protocol", "zab"], "joinServer 0\n"));
+    assert_output!(refused_use(&["--protocol", "zab"], "joinServer 0\n"));
 }
 
 #[test]
 fn a_step_limit_of_nothing() {
-    insta::assert_snapshot!(refused_use(&["--step-limit", "0"], "joinServer 0\n"));
+    assert_output!(refused_use(&["--step-limit", "0"], "joinServer 0\n"));
 }
 
 #[test]
 fn an_unknown_option() {
-    insta::assert_snapshot!(refused_use(&["--transcipt"], "joinServer 0\n"));
+    assert_output!(refused_use(&["--transcipt"], "joinServer 0\n"));
 }
 
 #[test]
 fn a_program_in_process() {
-    insta::assert_snapshot!(refused_use(&["--in-process"], "joinServer 0\nrun \"python3 server.py\"\njoinServer 1\n"));
+    assert_output!(refused_use(&["--in-process"], "joinServer 0\nrun \"python3 server.py\"\njoinServer 1\n"));
 }
 
 #[test]
 fn two_scripts() {
-    insta::assert_snapshot!(["b.txt", "merge", "test"].map(|second| refused_use(&["a.txt", second], "")).join("\n"));
+    assert_output!(["b.txt", "merge", "test"].map(|second| refused_use(&["a.txt", second], "")).join("\n"));
 }
 
 #[test]
 fn help_on_an_unknown_command() {
-    insta::assert_snapshot!(refused_use(&["help", "commands", "printStorage"], ""));
+    assert_output!(refused_use(&["help", "commands", "printStorage"], ""));
 }
 
 #[test]
 fn help_on_an_unknown_topic() {
-    insta::assert_snapshot!(refused_use(&["help", "protocols"], ""));
+    assert_output!(refused_use(&["help", "protocols"], ""));
 }
 
 #[test]
@@ -781,14 +780,14 @@ fn help_on_a_command_without_saying_so() {
 fn an_empty_script_is_a_warning() {
     let output = master(&[], "");
     assert_eq!(output.status.code(), Some(0));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 #[test]
 fn a_script_of_comments_is_a_warning() {
     let output = master(&[], "# nothing\n\n   // yet\n\t\n");
     assert_eq!(output.status.code(), Some(0));
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use splitbrain_script::{Notation, Source};
 use splitbrain_sim::experiment::TABLE;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Three servers and a client.
 const CLUSTER: &str = "cluster: {servers: 3, clients: 1}\n";
@@ -34,7 +35,7 @@ macro_rules! cases {
         $(
             #[test]
             fn $name() {
-                insta::assert_snapshot!($said);
+                assert_output!($said);
             }
         )*
     };

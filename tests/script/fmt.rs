@@ -10,6 +10,7 @@ use splitbrain_sim::experiment::{Script, TABLE, listed_protocols};
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
+use crate::support::messages::{assert_output, message};
 
 fn read(name: &str, text: &str) -> Script {
     let source = Source::from_bytes(name, text.as_bytes().to_vec()).unwrap();
@@ -48,14 +49,14 @@ const LINES: &str = "# What it shows.\ncluster servers=3 clients=2 // of three\n
 #[test]
 fn lines_become_yaml() {
     let script = LINES.replace("run \"python3 a.py \\\"x\\\"\"\n", "");
-    insta::assert_snapshot!(formatted(&["fmt", "--to", "yaml"], &script));
+    assert_output!(formatted(&["fmt", "--to", "yaml"], &script));
 }
 
 #[test]
 fn yaml_becomes_lines() {
     let yaml = "# What it shows.\ncluster:\n  servers: 2\n  clients: 1 # one\nnetwork:\n  - delay: {messages: s1 -> s2, delay: 5ms}\n\
                 steps:\n  - put: {client: c1, key: x, value: 1}\n\n  - at: {console: s1, line: printBlockchain} # there\n";
-    insta::assert_snapshot!(formatted(&["fmt", "--to", "lines"], yaml));
+    assert_output!(formatted(&["fmt", "--to", "lines"], yaml));
 }
 
 #[test]
@@ -96,7 +97,7 @@ fn a_script_is_written_in_place() {
 fn what_a_script_is_written_in_can_be_said() {
     // `--format` has priority over the form that the text seems to have. As lines, this document is a mistake.
     let said = |arguments: &[&str]| golden(&Run::start(arguments, "steps: [stabilize]\n").end());
-    assert!(said(&["--format", "lines"]).contains("unknown command `steps:`"));
+    assert!(said(&["--format", "lines"]).contains(&message("unknown-command", &["`steps:`"])));
     assert!(said(&["--format", "yaml"]).contains("exit code: 0"), "{}", said(&["--format", "yaml"]));
     let said = said(&["-v", "--format", "yaml"]);
     assert!(said.contains("repeat: master --transcript --format yaml"), "{said}");

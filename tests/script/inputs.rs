@@ -9,6 +9,7 @@ use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::message;
 
 /// Returns the last command of a script, after checking that it survives `master fmt` to either notation.
 fn last_command(text: &str) -> Result<(String, Vec<String>), String> {
@@ -120,8 +121,8 @@ fn ambiguous_and_wrong_forms_are_refused() {
         ("snapshot a/b", "is not a valid snapshot name"),
         ("snapshot Transcript", "is reserved and cannot be used"),
         ("snapshot a\nsnapshot A", "two snapshots are named"),
-        ("snapshot a parts=HASH", "did you mean `hashes`?"),
-        ("partition ring", "did you mean `majorities-ring`?"),
+        ("snapshot a parts=HASH", &message("suggestion", &["`hashes`"])),
+        ("partition ring", &message("suggestion", &["`majorities-ring`"])),
         ("- cut: {from: s1, between: [s1, s2]}", "`from` cannot be combined with `between`"),
         ("- cut: {to: s1, links: s1 s2}", "`to` cannot be combined with `links`"),
         ("- cut: {between: s1}", "a list of two endpoints"),
@@ -139,7 +140,7 @@ fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
     for (typed, meant) in [("paxos", "multi-paxos"), ("Paxos", "multi-paxos"), ("RAFT", "raft")] {
         for script in ["cluster servers=1 protocol=_", "protocol _", "cluster: {servers: 1, protocol: _}"] {
             let said = last_command(&script.replace('_', typed)).unwrap_err();
-            assert!(said.contains(&format!("did you mean `{meant}`?")), "{said}");
+            assert!(said.contains(&message("suggestion", &[&format!("`{meant}`")])), "{said}");
         }
         for program in [env!("CARGO_BIN_EXE_master"), env!("CARGO_BIN_EXE_server"), env!("CARGO_BIN_EXE_client")] {
             let output = Command::new(program).args(["--protocol", typed]).output().unwrap();

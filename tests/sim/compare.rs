@@ -7,6 +7,7 @@ use std::fs;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
+use crate::support::messages::{assert_output, message};
 use crate::support::waiting::wait_until;
 use serde_json::Value;
 
@@ -30,7 +31,7 @@ fn figure(table: &str, name: &str) -> String {
 fn a_small_script_under_gossip() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nget c1 x\n";
     let table = compared(&["--protocols", "gossip"], script);
-    insta::assert_snapshot!(table);
+    assert_output!(table);
     let transcript = golden(&Run::start(&["-v"], script).end());
     assert!(transcript.contains("end: 5 messages, 0 lost, 0 in flight"), "{transcript}");
 }
@@ -42,7 +43,7 @@ fn a_small_script_under_gossip() {
 fn a_small_script_under_consensus() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nget c1 x\n";
     let table = compared(&["--protocols", "multi-paxos,gossip"], script);
-    insta::assert_snapshot!(table);
+    assert_output!(table);
     let transcript = golden(&Run::start(&["-v", "--protocol", "multi-paxos"], script).end());
     assert!(transcript.contains("end: 29 messages, 0 lost, 0 in flight"), "{transcript}");
 }
@@ -109,7 +110,7 @@ fn what_is_found_is_told_under_its_protocol_and_fails_the_comparison() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nprintStore s1\nexpect get c1 x == 1\nexpect get c1 x == 2\n\
                   snapshot end\n";
     let said = compared(&["--protocols", "gossip,multi-paxos"], script);
-    insta::assert_snapshot!(said.split("stderr:\n").nth(1).unwrap_or_default());
+    assert_output!(said.split("stderr:\n").nth(1).unwrap_or_default());
     assert!(said.starts_with("exit code: 1\nstdout:\nprotocol "), "{said}");
 }
 
@@ -117,7 +118,7 @@ fn what_is_found_is_told_under_its_protocol_and_fails_the_comparison() {
 #[test]
 fn a_limit_that_is_reached_is_no_verdict() {
     let script = "cluster servers=1 clients=1\nput c1 x 1\nwait 1000000s\n";
-    insta::assert_snapshot!(compared(&["--protocols", "gossip"], script));
+    assert_output!(compared(&["--protocols", "gossip"], script));
 }
 
 #[test]
@@ -138,7 +139,7 @@ fn an_unknown_protocol_is_refused_with_a_suggestion() {
 
 #[test]
 fn a_protocol_that_is_named_twice_is_refused() {
-    insta::assert_snapshot!(compared(&["--protocols", "gossip,gossip"], "joinServer 0\n"));
+    assert_output!(compared(&["--protocols", "gossip,gossip"], "joinServer 0\n"));
 }
 
 #[test]
@@ -152,7 +153,7 @@ fn a_script_that_is_a_mistake_under_one_protocol_is_carried_out_under_none() {
 
 #[test]
 fn a_program_of_the_users_leaves_nothing_to_compare() {
-    insta::assert_snapshot!(compared(&[], "run \"cat\"\njoinServer 0\n"));
+    assert_output!(compared(&[], "run \"cat\"\njoinServer 0\n"));
 }
 
 #[test]
@@ -207,7 +208,7 @@ fn every_way_to_compare_gives_the_same() {
 #[test]
 fn a_comparison_for_programs() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\n";
-    insta::assert_snapshot!(compared(&["--protocols", "gossip", "--format", "json"], script));
+    assert_output!(compared(&["--protocols", "gossip", "--format", "json"], script));
 }
 
 /// The master handles signals from the time on at which it starts nodes.
@@ -222,6 +223,6 @@ fn an_interrupted_comparison_prints_no_table_and_leaves_nothing_behind() {
     let told = golden(&run.end());
     // The signal may arrive while nodes are being started, or later.
     let (told, place) = told.trim_end().rsplit_once('\n').expect("several lines");
-    assert!(place.starts_with("  while executing standard input:"), "{place}");
-    insta::assert_snapshot!(told);
+    assert!(place.starts_with(&format!("  {}", message("during", &["standard input:"]))), "{place}");
+    assert_output!(told);
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";
@@ -25,7 +26,7 @@ fn stores_that_differ() {
          expect stores equal\nget 2 a\n",
         "long".repeat(100)
     );
-    insta::assert_snapshot!(failed(&["-v"], &script));
+    assert_output!(failed(&["-v"], &script));
 }
 
 #[test]
@@ -35,7 +36,7 @@ fn chains_that_differ() {
          expect chains equal 0,1 \"one chain\"\nexpect chain 1 prefix-of 0\nexpect not chain 0 prefix-of 0\n"
     );
     let script = script.replace("expect not chain 0 prefix-of 0\n", "pause 1\nexpect chain 0 prefix-of 1\nresume 1\n");
-    insta::assert_snapshot!(failed(&["-v"], &script));
+    assert_output!(failed(&["-v"], &script));
 }
 
 #[test]
@@ -43,7 +44,7 @@ fn another_leader() {
     let script = "cluster servers=3 clients=1 protocol=multi-paxos\nexpect leader count == 1\nput c1 x 1\n\
                   expect leader == s1\nexpect leader count == 2 within 100ms\nexpect not leader == s3\nkill s3\n\
                   expect leader == s3\ncrash s2\nexpect leader count == 1 within 3s\n";
-    insta::assert_snapshot!(failed(&["-v"], script));
+    assert_output!(failed(&["-v"], script));
 }
 
 #[test]
@@ -53,7 +54,7 @@ fn answers_that_are_others() {
          expect get 3 x == 2 within 250ms\nhold 2 0\nexpect get 2 x == 1 within 5s\nexpect get 2 x == 1\n\
          leave 3\nexpect get 3 x == 1\n"
     );
-    insta::assert_snapshot!(failed(&["-v"], &script));
+    assert_output!(failed(&["-v"], &script));
 }
 
 #[test]
@@ -63,7 +64,7 @@ fn the_dead_and_the_unanswered() {
          expect alive 1\nwhen 0 dies: async never = get 2 x\nexpect answered never\nasync a = get 2 x\nexpect not answered a within 0ms\n\
          expect answered a\nwait 1s\nexpect not answered a\nhold 2 0\nasync b = put 2 x 1\nexpect answered b within 20s\n"
     );
-    insta::assert_snapshot!(failed(&["-v"], &script));
+    assert_output!(failed(&["-v"], &script));
 }
 
 #[test]
@@ -73,26 +74,26 @@ fn commands_that_must_fail_and_do_not() {
          put 2 y 2\n! printStore 0\nasync a = get 2 x\n! await a\n"
     );
     let many: String = (0..12).map(|key| format!("put 2 k{key} 1\n")).collect();
-    insta::assert_snapshot!(failed(&["-v"], &format!("{script}{many}! printStore 0\nget 2 x\n")));
+    assert_output!(failed(&["-v"], &format!("{script}{many}! printStore 0\nget 2 x\n")));
 }
 
 /// Without `-v`, standard output contains only what commands print, and no findings.
 #[test]
 fn plain_output_holds_nothing_of_it() {
     let script = format!("{NODES}put 2 x 1\n! get 2 x\n! get 2 y\nexpect get 2 x == 7\nprintStore 0\n");
-    insta::assert_snapshot!(failed(&[], &script));
+    assert_output!(failed(&[], &script));
 }
 
 #[test]
 fn a_stabilize_that_does_not_converge() {
     let script = "cluster servers=3 protocol=multi-paxos\nkill s1,s2\nstabilize\nprintStore s3\nexpect alive s3\n";
-    insta::assert_snapshot!(failed(&[], script));
+    assert_output!(failed(&[], script));
 }
 
 #[test]
 fn fail_fast_leaves_out_what_follows() {
     let script = format!("{NODES}expect alive 0\nexpect not alive 1\nput 2 x 1\nexpect not alive 0\n");
-    insta::assert_snapshot!(failed(&["-v", "--fail-fast"], &script));
+    assert_output!(failed(&["-v", "--fail-fast"], &script));
     // After the last command there is nothing to leave out.
     let last = format!("{NODES}expect not alive 1\n");
     assert!(!failed(&["--fail-fast"], &last).contains("skipping the rest"));
@@ -102,7 +103,7 @@ fn fail_fast_leaves_out_what_follows() {
 #[test]
 fn what_comes_meanwhile_is_none_of_the_failure() {
     let script = format!("{NODES}when 0 sends write to 1: kill 9\n").replace("kill 9", "resume 1") + "! put 2 x 1\n";
-    insta::assert_snapshot!(failed(&["-v"], &script));
+    assert_output!(failed(&["-v"], &script));
 }
 
 /// The record has the finding with the state that it is about.
@@ -118,7 +119,7 @@ fn the_record_tells_what_was_found() {
         .lines()
         .filter(|line| line.contains("\"kind\":\"finding\"") || line.contains("\"kind\":\"snapshot\""))
         .collect();
-    insta::assert_snapshot!(lines.join("\n"));
+    assert_output!(lines.join("\n"));
     // The record is complete, although snapshots are also written elsewhere.
     assert_eq!(read("stdout.txt"), "s0: store of 1 key\n  a: 1\ns1: empty store\n");
     assert!(read("transcript.txt").contains("         | s1: empty store\n"));

@@ -16,6 +16,8 @@ use splitbrain_sim::cluster::{
     self, Host, InMemory, Interruption, NodeFiles, NodeStart, RecordingEnd, RecordingReplay, ReplayStop, Spawner,
 };
 
+use crate::support::messages::message;
+
 /// The recordings of format 1, with the numbers of inputs and outputs that a release has counted in them. Those of
 /// restarts begin with records, and have several inputs before one flush.
 const RELEASED: [(&str, u64, u64); 6] = [
@@ -107,7 +109,7 @@ fn a_recording_comes_out_the_same_for_every_protocol() {
         let replayed = replay(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         assert!(replayed.inputs > 40 && replayed.outputs > 80, "{replayed:?}");
         let RecordingEnd::Refused(why) = replayed.end else { panic!("{:?}", replayed.end) };
-        assert!(why.contains("unknown message type `nonsense`"), "{why}");
+        assert!(why.contains(&message("unknown-type", &["`nonsense`"])), "{why}");
     }
 }
 

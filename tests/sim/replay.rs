@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::in_memory;
+use crate::support::messages::message;
 
 /// A script with every fault that changes the content of a disk, and every kind of death.
 const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9 0\ndelay 0 1 5ms jitter 2ms\n\
@@ -144,7 +145,8 @@ fn a_record_is_done_again_on_processes_and_in_memory() {
     let file = format!("{path}/trace.jsonl");
     for arguments in [vec!["replay", &path], vec!["replay", &path, "--in-process"], vec!["replay", &file]] {
         let output = master(&arguments, "");
-        let expected = format!("{path}/trace.jsonl: replayed {steps} steps of 4 nodes with identical output\n");
+        let expected =
+            format!("{path}/trace.jsonl: replayed {steps} steps of 4 nodes {}\n", message("replay-matches", &[]));
         assert_eq!(text(&output.stdout), expected);
         assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""));
     }

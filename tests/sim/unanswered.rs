@@ -1,6 +1,7 @@
 //! Tests operations that nobody answers: the run reports them, and does not pass with `--strict`.
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::message;
 
 /// Three servers with consensus, of which two have crashed.
 const NO_MAJORITY: &str = "cluster servers=3 clients=2 protocol=raft\nput c1 x 1\ncrash s2,s3\n";
@@ -26,13 +27,13 @@ fn a_run_in_which_nothing_works_says_so_last() {
         "async a = put c1 x 2\nexpect not answered a within 1s\nget c2 x\nawait a\n",
     ] {
         let (last, codes) = last_line(rest);
-        let line = "unanswered: 2 operations got no response; the first is at standard input:";
+        let line = &format!("unanswered: {}", message("unanswered", &["2", "standard input:"]));
         assert!(last.starts_with(line), "{rest}{last}");
         assert_eq!(codes, [0, 5], "{rest}");
     }
     // An answer that arrives after the client has given up does not count.
     let (last, codes) = last_line("put c1 x 2\nrestart all\nwait 5s\n");
-    assert_eq!((last.as_str(), codes), ("unanswered: 1 operation got no response; it is at standard input:4", [0, 5]));
+    assert_eq!((last, codes), (format!("unanswered: {}", message("one-unanswered", &["standard input:4"])), [0, 5]));
     let (last, codes) = last_line("expect alive s2\nput c1 x 2\n");
     assert_eq!((last.starts_with("show: "), codes), (true, [1, 1]), "a finding is worse");
 }
@@ -59,7 +60,7 @@ fn a_client_without_a_server_is_not_answered() {
     let output = Run::start(&["--strict"], script).end();
     assert_eq!(output.status.code(), Some(5), "{}", golden(&output));
     assert!(
-        golden(&output).contains("\nunanswered: 2 operations got no response; the first is at standard input:3\n"),
+        golden(&output).contains(&format!("\nunanswered: {}\n", message("unanswered", &["2", "standard input:3"]))),
         "{}",
         golden(&output)
     );

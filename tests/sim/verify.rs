@@ -15,6 +15,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::in_memory;
+use crate::support::messages::{assert_output, message};
 
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
@@ -48,13 +49,13 @@ static PROMISES_TOO_MUCH: Protocol = Protocol { consistency: Consistency::Consen
 #[test]
 fn linearizable_finds_a_read_from_the_past() {
     let script = format!("{ACROSS_A_CUT}verify linearizable\n");
-    insta::assert_snapshot!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
+    assert_output!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
 }
 
 #[test]
 fn chains_finds_two_histories() {
     let script = format!("{ACROSS_A_CUT}put c2 x 3\nheal\nwait 5s\nverify chains\n");
-    insta::assert_snapshot!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
+    assert_output!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
 }
 
 /// Each client writes one key, and does not see the write of the other. No single order of the operations explains
@@ -63,14 +64,14 @@ fn chains_finds_two_histories() {
 fn sequential_finds_two_writes_that_miss_each_other() {
     let script =
         "cluster servers=3 clients=2\ncut s1 s2\nput c1 x 1\nput c2 y 1\nget c1 y\nget c2 x\nverify sequential\n";
-    insta::assert_snapshot!(catches(script, &raft::PROTOCOL, &gossip::PROTOCOL));
+    assert_output!(catches(script, &raft::PROTOCOL, &gossip::PROTOCOL));
 }
 
 #[test]
 fn sessions_finds_a_client_that_does_not_read_its_write() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nwait 1s\ncut s1 s2\nput c1 x 2\njoinClient c1 s2\nget c1 x\n\
                   verify sessions\n";
-    insta::assert_snapshot!(catches(script, &gossip::PROTOCOL, with("gossip-answers-anyway")));
+    assert_output!(catches(script, &gossip::PROTOCOL, with("gossip-answers-anyway")));
 }
 
 /// s3 crashes as it votes for one server, and is then asked for its vote by another.
@@ -78,7 +79,7 @@ fn sessions_finds_a_client_that_does_not_read_its_write() {
 fn leaders_finds_a_vote_that_was_given_twice() {
     let script = "cluster servers=3\npartition s1 s3 | s2\ncrash s3 when sends vote_ok to s1\nnominate s1\nwait 100ms\n\
                   partition s1 | s2 s3\nrestart s3\nnominate s2\nwait 2s\nverify leaders\n";
-    insta::assert_snapshot!(catches(script, &raft::PROTOCOL, with("raft-forgets-votes")));
+    assert_output!(catches(script, &raft::PROTOCOL, with("raft-forgets-votes")));
 }
 
 /// The bug of a server that writes no log entries to its disk. Record type 3 is an entry.
@@ -102,7 +103,7 @@ static KEEPS_NOTHING: Protocol = Protocol {
 #[test]
 fn durable_finds_a_write_that_is_on_one_disk() {
     let script = "cluster servers=3 clients=1\nnominate s1\nwait 1s\nput c1 x 1\nverify durable\n";
-    insta::assert_snapshot!(catches(script, &raft::PROTOCOL, &KEEPS_NOTHING));
+    assert_output!(catches(script, &raft::PROTOCOL, &KEEPS_NOTHING));
     // Data that the script has removed from a disk is no fault of the servers.
     let wiped = script.replace("verify", "kill s1 s2\ndisk s1 wipe\ndisk s2 wipe\nverify").replace("s1 s2", "s1,s2");
     let (verdict, said) = run(&wiped, &raft::PROTOCOL);
@@ -115,7 +116,7 @@ const BOTH_SIDES: &str = "cluster servers=2 clients=2\nput c1 x 1\ncut s1 s2\npu
 #[test]
 fn converged_finds_servers_that_stay_apart() {
     let script = format!("{BOTH_SIDES}verify converged\n");
-    insta::assert_snapshot!(catches(&script, &gossip::PROTOCOL, with("gossip-never-stabilizes")));
+    assert_output!(catches(&script, &gossip::PROTOCOL, with("gossip-never-stabilizes")));
 }
 
 /// Returns the server of the documentation with one line changed, and the temporary folder that contains it.
@@ -138,20 +139,20 @@ fn converged_finds_a_write_that_was_replaced_by_nothing() {
         golden(&Run::start(&[], format!("run \"python3 {program}\"\n{BOTH_SIDES}verify converged\n").as_str()).end())
     };
     assert!(said("examples/register.py").contains("converged: holds: 1 connected group"));
-    insta::assert_snapshot!(said(wrong.to_str().unwrap()));
+    assert_output!(said(wrong.to_str().unwrap()));
 }
 
 #[test]
 fn progress_finds_a_cluster_that_does_not_come_back() {
     let script = "cluster servers=3 clients=2\nput c1 x 1\ncrash all\nverify progress\n";
-    insta::assert_snapshot!(catches(script, &raft::PROTOCOL, with("raft-deaf-after-restart")));
+    assert_output!(catches(script, &raft::PROTOCOL, with("raft-deaf-after-restart")));
 }
 
 /// The leader can still send, and its fast clock makes it a candidate before the other servers.
 #[test]
 fn available_finds_servers_that_wait_for_one_that_hears_nobody() {
     let script = "cluster servers=3 clients=2\nwait 1s\nclock leader rate 4\ncut * -> leader\nverify available\n";
-    insta::assert_snapshot!(catches(script, &raft::PROTOCOL, with("raft-restarts-timer-at-prevote")));
+    assert_output!(catches(script, &raft::PROTOCOL, with("raft-restarts-timer-at-prevote")));
 }
 
 #[test]
@@ -208,9 +209,9 @@ fn a_script_that_judges_nothing_is_told_what_cannot_be() {
         wrong.display()
     );
     let said = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
-    insta::assert_snapshot!(said(&[]));
+    assert_output!(said(&[]));
     let strict = said(&["--strict"]);
-    let failure = "\nfailed: the `sessions` check found a violation (";
+    let failure = &format!("\nfailed: {} (", message("violation", &["`sessions`"]));
     assert!(strict.starts_with("exit code: 1\n") && strict.contains(failure), "{strict}");
 }
 

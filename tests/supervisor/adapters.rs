@@ -4,11 +4,11 @@
 use std::path::Path;
 use std::process::Command;
 
-use insta::assert_snapshot;
 use test_needs::needs;
 
 use super::disk_examples::run as run_with_debian_path;
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 const RUN: &str = "run \"python3 server.py\" port=80 adapter=\"python3 adapter.py {name} {data}\"\n";
 
@@ -34,7 +34,7 @@ kill s2
 restart s2
 call s2 {"type":"who"}
 "#;
-    assert_snapshot!(run(&format!("{RUN}{script}")));
+    assert_output!(run(&format!("{RUN}{script}")));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -44,7 +44,7 @@ fn a_line_that_is_no_reply_stops_the_run() {
     let outputs = lines.map(|text| {
         run(&format!("{RUN}cluster servers=1\ncall s1 {}\n", serde_json::json!({"type": "print", "text": text})))
     });
-    assert_snapshot!(outputs.join("\n"));
+    assert_output!(outputs.join("\n"));
 }
 
 /// With one adapter for both clients, the one that waits for s1 would hold up the requests to s2.
@@ -57,7 +57,7 @@ fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other
             "{RUN}cluster servers=2 clients=1\ncut c1 s1\nworkload echo at={place} rate=10 time=2s\nwait 2s\n{count}\n"
         )
     };
-    assert_snapshot!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
+    assert_output!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -69,7 +69,7 @@ fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
         format!("{}cluster servers=1\n{workload}\n", with_flag("--stale")),
         format!("{}cluster servers=1\n{workload}\n", with_flag("--wedged")),
     ];
-    assert_snapshot!(scripts.map(|script| run(&script)).join("\n"));
+    assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -83,7 +83,7 @@ fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
         format!("{RUN}{rest} at=clients\ncut c1 s1\n"),
         format!("{RUN}cluster servers=1 clients=1\nworkload durable time=1s at=clients\njoinServer 2\n"),
     ];
-    assert_snapshot!(scripts.map(|script| run(&script)).join("\n"));
+    assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn wrong_uses_are_refused() {
         "run 'x' network=ip adapter='y'\ncluster servers=1 clients=1\njoinServer 2\nworkload lin-kv at=clients\n",
         "run 'x' network=ip adapter='y' outside='db:5432'\ncluster servers=1\n",
     ];
-    assert_snapshot!(scripts.map(|script| run(&script.replace('\'', "\""))).join("\n"));
+    assert_output!(scripts.map(|script| run(&script.replace('\'', "\""))).join("\n"));
 }
 
 // `needs` cannot declare python3-psycopg2, which has no executable.

@@ -13,6 +13,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
+use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
@@ -207,7 +208,7 @@ cut c1 s2
 kill s1
 ! exec s2 "python3 ask.py s1 80"
 "#;
-    insta::assert_snapshot!(golden(&Run::start_in(folder.path(), &["--connections"], script).end()));
+    assert_output!(golden(&Run::start_in(folder.path(), &["--connections"], script).end()));
 }
 
 /// In virtual time the transcript says what became of connections, and a diagram shows the data that they carried. The file
@@ -228,11 +229,11 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 "#;
     let options = ["-v", "--time", "virtual", "--connections", "--pcap", "run.pcapng", "--out", "record"];
     let output = Run::start_in(folder.path(), &options, script).end();
-    insta::assert_snapshot!("connections_in_virtual_time", golden(&output));
+    assert_output!("connections_in_virtual_time", golden(&output));
     let (packets, lost) = packets_in(&folder.path().join("run.pcapng"));
     assert!(lost > 0 && packets > lost + 4, "{lost} of {packets}");
     let shown = Run::start_in(folder.path(), &["show", "record"], "").end();
-    insta::assert_snapshot!("packets_in_a_diagram", golden(&shown));
+    assert_output!("packets_in_a_diagram", golden(&shown));
 }
 
 /// A replay would start the program outside of its network, where it could disturb this machine.
@@ -247,7 +248,7 @@ kill s1
 "#;
     let recorded = Run::start_in(folder.path(), &["--out", "record"], script).end();
     assert_eq!(recorded.status.code(), Some(0), "{}", golden(&recorded));
-    insta::assert_snapshot!(golden(&Run::start_in(folder.path(), &["replay", "record"], "").end()));
+    assert_output!(golden(&Run::start_in(folder.path(), &["replay", "record"], "").end()));
     assert_eq!(fs::read_to_string(folder.path().join("begins")).expect("the program wrote it"), "began\n");
 }
 
@@ -264,7 +265,7 @@ fn redis_loses_an_acknowledged_write() {
 #[ignore = "slow"]
 fn redis_with_a_promoted_replica_is_not_linearizable() {
     let output = golden(&Run::start(&["examples/redis.yaml"], "").end());
-    assert!(output.starts_with("exit code: 1\n") && output.contains("key 0 is not linearizable"), "{output}");
+    assert!(output.starts_with("exit code: 1\n") && output.contains(&message("not-linearizable", &["0"])), "{output}");
 }
 
 #[needs(etcd, etcdctl, namespaces)]
@@ -289,7 +290,7 @@ fn the_answers_of_a_store_that_copies_once_are_not() {
     let output = Run::start_in(folder().path(), &[], PAGE.block("text", " read=")).end();
     let said = golden(&output);
     assert!(said.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{said}");
-    assert!(said.contains("key 0 is not linearizable"), "{said}");
+    assert!(said.contains(&message("not-linearizable", &["0"])), "{said}");
 }
 
 #[needs("redis-server", "redis-cli", namespaces)]
@@ -308,7 +309,7 @@ expect leader == s2 within 5s
     let output = Run::start(&[], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let without = script.lines().filter(|line| !line.starts_with("role")).collect::<Vec<_>>().join("\n");
-    insta::assert_snapshot!(golden(&Run::start(&[], without).end()));
+    assert_output!(golden(&Run::start(&[], without).end()));
 }
 
 #[needs(namespaces)]
@@ -325,7 +326,7 @@ expect {print} matches "^replicas: \\d+$" "replicas are there"
 expect exec s1 "true" matches ^$
 "#
     );
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[test]
@@ -336,7 +337,7 @@ expect exec c1 "date" matches "(Mon|Tue"
 expect exec c1 "date" matches [z-a] within 2s
 expect exec c1 "date" match Mon
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces)]
@@ -346,7 +347,7 @@ fn a_server_begins_as_the_script_says() {
 cluster servers=2
 log s2
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces, ptrace)]
@@ -360,7 +361,7 @@ kill s1
 restart s1 within 500ms
 joinServer 3 within 200ms
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 /// Messages of earlier incarnations do not make a server ready. After the finding, later commands do not wait for it.
@@ -373,7 +374,7 @@ kill s1,s2
 restart s1,s2
 joinServer 3
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces)]
@@ -390,7 +391,7 @@ kill s1
 joinServer 1
 log s1
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 /// Through shared sockets or memory, programs could communicate despite a partition, or replace files of programs on
@@ -422,7 +423,7 @@ exec s1 {look}
     for time in ["wall", "virtual"] {
         let said = golden(&Run::start_in(folder.path(), &["--time", time], script.as_str()).end());
         let said = said.replace(&std::process::id().to_string(), "ID");
-        insta::assert_snapshot!("sockets_and_shared_memory_of_a_node_are_its_own", said);
+        assert_output!("sockets_and_shared_memory_of_a_node_are_its_own", said);
     }
     let left: Vec<_> = places.split(' ').filter(|place| Path::new(place).exists()).collect();
     assert!(left.is_empty(), "{left:?}");
@@ -435,7 +436,7 @@ fn only_the_server_that_does_not_listen_is_reported() {
     let script = r#"run "sh -c '[ {name} = s1 ] || exec python3 -m http.server 80; exec sleep 60'" port=80
 cluster servers=2
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 /// Faults do not affect connections to the outside. A connection that fails must be an error for the program, and not
@@ -475,7 +476,7 @@ log c1
     );
     let said = golden(&Run::start(&[], script.as_str()).end());
     let said = said.replace(&port.to_string(), "PORT").replace(&closed.to_string(), "CLOSED");
-    insta::assert_snapshot!(said);
+    assert_output!(said);
 }
 
 #[test]
@@ -492,7 +493,7 @@ run "./server" network=ip ready="is ready
     let taken = "run \"./server\" port=80 outside=\"web=localhost:80\"\n";
     let no_folder = "run \"./server\" network=ip folder=work/{name}\ncluster servers=1\n";
     let said = [without_network, mistakes, taken, no_folder].map(|script| golden(&Run::start(&[], script).end()));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 #[test]
@@ -503,14 +504,14 @@ run "./server" network=ip folder={dat}/{name}
 run "awk '{print}' {\"name\":1} ${names}" network=ip env="PEERS={servers}"
 role "curl http://{adress}/leader"
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces, tun)]
 #[test]
 fn options_that_such_programs_cannot_follow_are_refused() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1\n";
-    insta::assert_snapshot!(golden(&Run::start(&["--protocol", "raft"], script).end()));
+    assert_output!(golden(&Run::start(&["--protocol", "raft"], script).end()));
     let output = Run::start(&["--time", "wall"], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
@@ -518,7 +519,7 @@ fn options_that_such_programs_cannot_follow_are_refused() {
 #[test]
 fn what_has_no_network_of_its_own_runs_no_commands() {
     let output = Run::start(&[], "cluster servers=1\nexec s1 \"true\"\n").end();
-    insta::assert_snapshot!(golden(&output));
+    assert_output!(golden(&output));
 }
 
 #[test]
@@ -527,7 +528,7 @@ fn nobody_but_its_own_clients_can_ask_a_program_with_sockets() {
                  verify all\n";
     let named = "run \"./server\" network=ip port=0\nrun \"./server\" network=udp\n";
     let said = [asked, named].map(|script| golden(&Run::start(&[], script).end()));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 /// What a program finds out about sockets, compared with what the same program finds on this machine.
@@ -581,7 +582,7 @@ exec c1 \"python3 tests/sockets/question.py s1\" within 9s
 ";
     let [said, again] = [0; 2].map(|_| Run::start(&["--time", "virtual", "--trace-hash"], script).end());
     assert_eq!(golden(&said), golden(&again));
-    insta::assert_snapshot!(String::from_utf8_lossy(&said.stdout));
+    assert_output!(String::from_utf8_lossy(&said.stdout));
 }
 
 /// An ordinary container refuses namespaces. The master loses the right to make them here.
@@ -593,7 +594,7 @@ fn in_virtual_time_a_run_goes_on_without_private_folders() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=2\nexec s2 \"echo here\"\nkill s1\nrestart s1\n";
     let mut command = Command::new("setpriv");
     command.args(WITHOUT_RIGHT).args([master, "--time", "virtual"]).env_remove("CI");
-    insta::assert_snapshot!(golden(&Run::begin(&mut command, script).end()));
+    assert_output!(golden(&Run::begin(&mut command, script).end()));
 }
 
 /// Servers that work under a user of their own still find the others by their names.
@@ -602,7 +603,7 @@ fn in_virtual_time_a_run_goes_on_without_private_folders() {
 fn a_program_may_change_its_user_in_virtual_time() {
     let change = "setpriv --reuid 65534 --regid 65534 --clear-groups";
     let script = format!("run \"sleep 60\" network=ip\ncluster servers=2\nexec s1 \"{change} getent ahostsv4 s2\"\n");
-    insta::assert_snapshot!(golden(&Run::start(&["--time", "virtual"], script).end()));
+    assert_output!(golden(&Run::start(&["--time", "virtual"], script).end()));
 }
 
 /// A program may start processes in a session of their own. These must end too.

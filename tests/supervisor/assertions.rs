@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use insta::assert_snapshot;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do, and
 /// writes no newline.
@@ -35,7 +35,7 @@ exec c1 "sh report.sh 'no default case' reachability false true false"
 ! exec c1 "sh -c 'sh report.sh unexcused always false true false; false'"
 exec c1 "sh -c 'echo junk >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl'"
 "#;
-    assert_snapshot!(run(&[], server, script));
+    assert_output!(run(&[], server, script));
 }
 
 #[needs(namespaces, ptrace)]

@@ -11,6 +11,7 @@ use test_needs::needs;
 use super::disk_examples::run;
 use super::setup::stdout_of;
 use crate::support::binary::golden;
+use crate::support::messages::message;
 
 fn gallery() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/bugs")
@@ -84,7 +85,7 @@ fn leveldb_needs_ordered_names() {
 #[test]
 #[ignore = "slow"]
 fn jetstream_loses_acknowledged_messages() {
-    assert_fails("nats-7564.txt", "acknowledged writes are lost");
+    assert_fails("nats-7564.txt", &message("lost-writes", &[]));
     assert_passes(&script("nats-7564.txt").replace("crash all", "kill all"));
 }
 
@@ -100,8 +101,8 @@ fn postgres_loses_rows_if_it_retries_a_failed_sync() {
 #[test]
 #[ignore = "slow"]
 fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
-    assert_fails("pysyncobj-84.txt", "acknowledged writes are lost");
-    assert_fails("pysyncobj-201.txt", "acknowledged writes are lost");
+    assert_fails("pysyncobj-84.txt", &message("lost-writes", &[]));
+    assert_fails("pysyncobj-201.txt", &message("lost-writes", &[]));
 }
 
 #[needs("/usr/bin/python3", namespaces, ptrace)]

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use insta::assert_snapshot;
 use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::{assert_output, message};
 
 const ASK: &str = r#"call n0 {"type":"clocks"}"#;
 
@@ -40,7 +40,7 @@ fn replayed_transcript(settings: &str, commands: &str) -> String {
     let script = format!("{settings}run \"./clocks\"\nnodes 1\n{}", commands.replace("ASK", ASK));
     let transcript = master(directory.path(), &["--time", "virtual", "-v", "--out", "record"], &script);
     let replay = master(directory.path(), &["replay", "record"], "");
-    assert!(replay.contains("with identical output"), "{replay}{transcript}");
+    assert!(replay.contains(&message("replay-matches", &[])), "{replay}{transcript}");
     transcript.lines().take_while(|line| !line.starts_with("repeat: ")).collect::<Vec<_>>().join("\n")
 }
 
@@ -48,14 +48,14 @@ fn replayed_transcript(settings: &str, commands: &str) -> String {
 #[test]
 fn a_jump_ahead_ends_only_the_waits_for_a_date() {
     let commands = "wait 10s\nclock n0 jump +30.5s\nASK\nwait 10s\nclock n0 jump +1000s\nASK\nwait 100s\nASK\n";
-    assert_snapshot!(replayed_transcript("", commands));
+    assert_output!(replayed_transcript("", commands));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn a_jump_back_delays_only_the_waits_for_a_date() {
     let commands = "wait 10s\nclock n0 jump -50.3s\nASK\nwait 200s\nASK\n";
-    assert_snapshot!(replayed_transcript("", commands));
+    assert_output!(replayed_transcript("", commands));
 }
 
 #[needs(cc, ptrace)]
@@ -64,7 +64,7 @@ fn a_jump_reaches_a_paused_node_and_survives_a_restart() {
     let commands = "pause n0\nclock n0 jump +60s\nwait 5s\nclock n0 jump +60s\nresume n0\nwait 5s\nASK\nkill n0\n\
                     clock n0 jump -20s\nclock n0 rate 0.5\nwait 20s\nrestart n0\nASK\nwait 10s\nASK\nkill n0\n\
                     clock n0 jump +1s\nclock n0 jump +0s\n";
-    assert_snapshot!(replayed_transcript("date 2033-05-18T03:33:20Z\n", commands));
+    assert_output!(replayed_transcript("date 2033-05-18T03:33:20Z\n", commands));
 }
 
 #[needs(cc, ptrace)]
@@ -96,7 +96,7 @@ steps:
 "#;
     let directory = with_clocks_program();
     fs::write(directory.path().join("script.yaml"), script).unwrap();
-    assert_snapshot!(master(directory.path(), &["--time", "virtual", "script.yaml"], ""));
+    assert_output!(master(directory.path(), &["--time", "virtual", "script.yaml"], ""));
 }
 
 /// The certificate is valid for 100 years from the day of the test.

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use insta::assert_snapshot;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::{assert_output, message};
 
 /// Builds a program in `folder` with this command, whose last word is the source. Returns the path of the program.
 fn build(folder: &Path, command: &[&str]) -> String {
@@ -39,7 +39,7 @@ fn every_way_to_wait_takes_virtual_time() {
     let run = || run(&format!("{program} {}", lock.display()), &format!("nodes 1\n{calls}"));
     let said = run();
     let (answers, _) = said.split_once("trace hash").expect("it ends with that");
-    assert_snapshot!(answers);
+    assert_output!(answers);
     assert_eq!(run(), said);
 }
 
@@ -214,7 +214,8 @@ fn a_record_of_a_program_with_a_shim_is_replayed() {
         assert!(ran.status.success(), "{}", golden(&ran));
         let replayed = golden(&Run::start(&["replay", &record], "").end());
         assert!(
-            replayed.starts_with("exit code: 0\n") && replayed.contains(" of 1 node with identical output"),
+            replayed.starts_with("exit code: 0\n")
+                && replayed.contains(&format!(" of 1 node {}", message("replay-matches", &[]))),
             "{time}: {replayed}"
         );
     }

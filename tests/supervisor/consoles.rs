@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use insta::assert_snapshot;
 use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Each line that is typed at these programs is a shell command.
 const SHELLS: &str = "run \"sh shell.sh\" client=\"sh shell.sh\" network=localhost\ncluster servers=2 clients=1\n";
@@ -47,7 +47,7 @@ s1: echo first
 s2: echo second
 end
 "#;
-    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+    assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
 #[needs(namespaces, ptrace)]
@@ -58,7 +58,7 @@ fn yaml_types_the_same_lines() {
     fs::write(directory.path().join("lines.txt"), &lines).unwrap();
     let yaml = Run::start_in(directory.path(), &["fmt", "--to", "yaml", "lines.txt"], "").end().stdout;
     let yaml = String::from_utf8(yaml).unwrap();
-    assert_snapshot!(yaml);
+    assert_output!(yaml);
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("s1: a: b"), "{transcript}");
     let of_yaml = run(&["-v", "--format", "yaml"], &yaml);
     assert_eq!(of_yaml.split("stderr:").next(), transcript.split("stderr:").next());
@@ -88,7 +88,7 @@ s2: printf 'a\tb\n\nc\n>'
 c1: true
 snapshot same of=s1,s2,c1
 "#;
-    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+    assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
 #[needs(namespaces, ptrace)]
@@ -117,7 +117,7 @@ c1: sleep 1; exit 2
 wait 2s
 s2: exit 0
 ";
-    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+    assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
 #[needs(namespaces, ptrace)]
@@ -135,7 +135,7 @@ fn a_line_that_cannot_be_read_is_reported() {
         run(&[], "run \"sh shell.sh\" client=\"sh shell.sh\"\ncluster servers=1\ns1: echo\n"),
         run(&["--time", "wall"], "run \"sh shell.sh\" network=ip console=terminal\ncluster servers=1\n"),
     ];
-    assert_snapshot!(outputs.join("---\n"));
+    assert_output!(outputs.join("---\n"));
 }
 
 #[needs(namespaces, ptrace)]

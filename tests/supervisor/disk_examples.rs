@@ -10,6 +10,7 @@ use test_needs::needs;
 use super::setup::stdout_of;
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::manual::Page;
+use crate::support::messages::message;
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/first-crash-bug.md"));
 
@@ -66,7 +67,7 @@ fn redis_needs_a_sync_for_each_write() {
 #[test]
 #[ignore = "slow"]
 fn etcd_needs_its_syncs() {
-    assert_passes_until_changed("etcd.txt", ("--name", "--unsafe-no-fsync --name"), "acknowledged writes are lost");
+    assert_passes_until_changed("etcd.txt", ("--name", "--unsafe-no-fsync --name"), &message("lost-writes", &[]));
 }
 
 #[needs(pg_ctlcluster, namespaces, ptrace)]

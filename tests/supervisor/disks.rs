@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 const LIST: &str = "exec s1 \"sh -c 'cd {data} && grep -r \\\"\\\" . | sort'\"\n";
@@ -74,7 +75,7 @@ fn every_kind_of_sync_saves_its_file_but_sync_file_range_does_not() {
 #[ignore = "slow"]
 fn every_change_of_names_is_undone() {
     let (before, after) = before_and_after_crash("change_names");
-    insta::assert_snapshot!(format!("before:\n{before}after:\n{after}"));
+    assert_output!(format!("before:\n{before}after:\n{after}"));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -85,7 +86,7 @@ fn each_fault_fails_its_calls_and_no_others() {
     let faults = ["fail reads", "fail writes", "fail syncs", "fail syncs in \"b*\"", "full"];
     let rounds: String = faults.map(|fault| format!("disk s1 {fault}\n{attempt}disk s1 heal\n")).concat();
     let script = format!("{IDLE}{}{rounds}{attempt}", shell("echo old > a; sync"));
-    insta::assert_snapshot!(run_in(directory().path(), &[], &script));
+    assert_output!(run_in(directory().path(), &[], &script));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -93,7 +94,7 @@ fn each_fault_fails_its_calls_and_no_others() {
 #[ignore = "slow"]
 fn a_slow_sync_blocks_only_its_thread_and_covers_only_earlier_writes() {
     let script = format!("{IDLE}disk s1 slow 1s\n{}crash s1\nrestart s1\n{}", call("sync_slowly"), call("dump"));
-    insta::assert_snapshot!(transcript(&script));
+    assert_output!(transcript(&script));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -118,7 +119,7 @@ fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
     let (first, second) = (shell("echo 1 > a; sync; echo 2 >> a"), shell("echo 3 >> a; mv a b"));
     let script =
         format!("{IDLE}{first}kill s1\nrestart s1\n{second}stop s1\nrestart s1\n{LIST}crash s1\nrestart s1\n{LIST}");
-    insta::assert_snapshot!(transcript(&script));
+    assert_output!(transcript(&script));
 }
 
 #[needs(namespaces, ptrace)]
@@ -137,7 +138,7 @@ fn lie_failed_sync_flip_and_wipe() {
         "stop s1\ndisk s1 wipe\ncrash s1\nrestart s1\n",
         LIST,
     ];
-    insta::assert_snapshot!(transcript(&script.concat()));
+    assert_output!(transcript(&script.concat()));
 }
 
 #[needs(namespaces, ptrace)]
@@ -161,7 +162,7 @@ fn a_crash_at_a_call_can_come_in_the_first_start_and_excuses_failures_until_its_
          crash s1 at call 99 torn\nrestart s1\ncrash s1 after 5 calls\n",
         shell("mkdir b c")
     );
-    insta::assert_snapshot!(transcript(&script));
+    assert_output!(transcript(&script));
 }
 
 #[needs(namespaces, ptrace)]
@@ -191,7 +192,7 @@ fn edge_cases_of_crashes_are_explained() {
         &shell("echo 4 > d; sync d &"),
         "wait 1s\nkill s1\nrestart s1\ncrash s1\n",
     ];
-    insta::assert_snapshot!(transcript(&script.concat()));
+    assert_output!(transcript(&script.concat()));
 }
 
 /// The second run also has another record, and so other inode numbers.
@@ -224,7 +225,7 @@ fn a_program_for_maelstrom_loses_power_and_is_replayed() {
          crash s1 after 1 call\n! put c1 a 2\n{back}disk s1 full\n! put c1 a 3\n"
     );
     let output = run_in(directory.path(), &["-v", "--out", "record"], &script);
-    insta::assert_snapshot!(output.split("stderr:").next().unwrap());
+    assert_output!(output.split("stderr:").next().unwrap());
     let replayed = golden(&Run::start_in(directory.path(), &["replay", "record"], "").end());
     assert!(replayed.starts_with("exit code: 0"), "{replayed}");
 }
@@ -246,7 +247,5 @@ fn what_cannot_work_is_refused() {
     ];
     let scripts = [format!("{IDLE}{supervised}"), built_in.to_owned()].into_iter();
     let scripts = scripts.chain(mistakes.map(|line| format!("{IDLE}{line}\n")));
-    insta::assert_snapshot!(
-        scripts.map(|script| run_in(directory().path(), &[], &script)).collect::<Vec<_>>().join("\n")
-    );
+    assert_output!(scripts.map(|script| run_in(directory().path(), &[], &script)).collect::<Vec<_>>().join("\n"));
 }

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::Path;
 
-use insta::assert_snapshot;
 use tempfile::{tempdir, tempdir_in};
 use test_needs::needs;
 
 use super::setup::{master_after, output_of, stdout_of};
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Starts `master` as another user, who keeps the access to files that the tests have.
 const AS_OTHER_USER: &str = "exec unshare --map-user=4321 --map-group=4321 env HOME=/home/other XDG_DATA_HOME=/other";
@@ -63,7 +63,7 @@ fn the_user_is_the_same_whoever_runs_master() {
         assert_eq!(of_server, of_command);
         format!("{options}\n{of_server}")
     });
-    assert_snapshot!(named.join("\n"));
+    assert_output!(named.join("\n"));
     let [first, second] = outputs("");
     assert_ne!(first, second);
 }
@@ -132,7 +132,7 @@ fn the_options_are_refused_where_they_cannot_work() {
     let outputs = cases.map(|(time, options)| {
         golden(&Run::start(&["--time", time], format!("run \"sleep 9\" {options}\ncluster servers=1\n")).end())
     });
-    assert_snapshot!(outputs.join("\n"));
+    assert_output!(outputs.join("\n"));
 }
 
 #[needs(namespaces, ptrace, root, setpriv)]
@@ -143,5 +143,5 @@ fn the_options_are_refused_without_namespaces() {
         let mut master = master_after("exec setpriv --bounding-set -sys_admin", directory.path());
         golden(&Run::begin(&mut master, probe(option)).end())
     });
-    assert_snapshot!(outputs.join("\n"));
+    assert_output!(outputs.join("\n"));
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::messages::assert_output;
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
 const ECHOES: &str = "run \"NODE echo 7000 {id}\" network=localhost port={id+7000}\ncluster servers=3 clients=1\n";
@@ -58,7 +59,7 @@ fn every_name_of_the_machine_leads_to_the_node_with_the_port() {
 cluster servers=2 clients=1
 exec c1 \"NODE names\"
 ";
-    insta::assert_snapshot!(run(&["--connections"], script));
+    assert_output!(run(&["--connections"], script));
 }
 
 #[needs("/usr/bin/java", python3, ptrace)]
@@ -110,7 +111,7 @@ exec c1 "NODE ask 65001"
 rate s2 c1 10kbit
 exec c1 "NODE ask 65002"
 "#;
-    insta::assert_snapshot!(run(&["-v", "--connections"], script));
+    assert_output!(run(&["-v", "--connections"], script));
 }
 
 #[needs(python3, ptrace)]
@@ -140,7 +141,7 @@ fn peers_see_a_server_end_as_a_process_does_and_its_port_is_free_again() {
         );
         format!("# {name}\n{}", run(&[], &script))
     });
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 #[needs(python3, ptrace)]
@@ -204,5 +205,5 @@ fn what_cannot_work_is_refused() {
         run(&[], "run \"sleep 100\" network=localhost port={id+65534}\njoinServer 2\n"),
         run(&[], &(start("network=localhost") + "run \"sleep 100\" network=ip\njoinServer 3\n")),
     ];
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
-use insta::assert_snapshot;
 use tempfile::TempDir;
 use test_needs::needs;
 
 use super::setup::{IDLE_SERVERS, directory_with, master_after, output_of, stdout_of};
 use crate::support::binary::Run;
+use crate::support::messages::assert_output;
 
 fn with_program() -> TempDir {
     directory_with(&["cc"], "machine.c")
@@ -28,7 +28,7 @@ fn the_machine_does_not_depend_on_how_master_starts() {
     let directory = with_program();
     let script = format!("{IDLE_SERVERS}exec s1 \"./program facts {{data}}\"\n");
     let facts = output_of(directory.path(), &script);
-    assert_snapshot!(facts);
+    assert_output!(facts);
     let cpu = last_allowed_cpu();
     let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec nice taskset -c {cpu}");
     let output = Run::begin(&mut master_after(&launch, directory.path()), script).end();

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Runs a script in virtual time and by the wall clock. Both must print the same, and end well.
 fn in_both_times(script: &str) -> String {
@@ -24,7 +25,7 @@ exec c1 "python3 tests/sockets/names.py A:s3"
 cut c1 s3
 exec c1 "getent ahostsv4 s3"
 "#;
-    insta::assert_snapshot!(in_both_times(script));
+    assert_output!(in_both_times(script));
 }
 
 /// Relays stand for the hosts outside, so only the name is looked at.
@@ -35,7 +36,7 @@ fn a_name_server_knows_the_hosts_outside() {
 cluster servers=1
 exec s1 \"python3 tests/sockets/names.py A:example.org AAAA:example.org A:example.com\"
 ";
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 /// The server has accepted the connection, answered and closed it before the client knows that it is open.
@@ -63,7 +64,7 @@ fn nodes_reach_each_other_over_both_versions_of_ip() {
             format!("run \"python3 tests/sockets/peers.py serve {address}\" port=80\ncluster servers=1 clients=1\n");
         format!("{address}\n{}", in_both_times(&(run + &questions)))
     });
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 /// IPv4 comes first, because more servers listen there.
@@ -86,7 +87,7 @@ fn servers_have_names_of_the_users_choice() {
                   exec s3 \"getent ahostsv4 db\"\nexec s1 \"getent hosts web\"\n";
     let wrong = "run \"sleep 60\" network=ip names=\"web s1\"\n";
     let said = [script, wrong].map(|script| golden(&Run::start(&[], script).end()));
-    insta::assert_snapshot!(said.join("\n"));
+    assert_output!(said.join("\n"));
 }
 
 #[needs(getent, namespaces, ptrace)]

@@ -5,6 +5,7 @@ use std::fs;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 #[needs(namespaces)]
 #[test]
@@ -16,7 +17,7 @@ exec c1 "sh -c 'echo careful >&2; echo PONG'"
 expect exec c1 "sh -c 'echo careful >&2'" == PONG
 expect exec c1 "sh -c 'echo PONG; echo careful >&2; exit 3'" == PONG
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces)]
@@ -33,7 +34,7 @@ expect exec all "echo {id}" == 1 "each is the first"
 kill s1
 expect exec all "true" == ""
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[test]
@@ -43,7 +44,7 @@ cluster servers=1 clients=1
 exec s1 "redis-cli -s {dat}/sock ping"
 expect exec s1 "ping {adress}" contains ok
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces)]
@@ -68,7 +69,7 @@ kill s1
 end
 await at_server
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces)]
@@ -84,7 +85,7 @@ log s2
 kill s1
 log all
 "#;
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }
 
 #[needs(namespaces, tun)]

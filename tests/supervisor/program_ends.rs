@@ -6,6 +6,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 /// Needs a moment to end after SIGTERM, ends with 3 when it is told to, and keeps a connection open when it is told to.
 const SERVER: &str = r#"
@@ -94,7 +95,7 @@ exec c1 "python3 ask.py s1 greet"
 kill s1
 exec c1 "python3 ask.py s1 greet"
 "#;
-    insta::assert_snapshot!(said_in_both_times(script));
+    assert_output!(said_in_both_times(script));
 }
 
 #[needs(python3, namespaces)]
@@ -111,7 +112,7 @@ pause s1
 exec c1 "python3 ask.py s1 greet"
 stop s1
 "#;
-    insta::assert_snapshot!(said_in_both_times(script));
+    assert_output!(said_in_both_times(script));
 }
 
 #[needs(python3, namespaces)]
@@ -136,11 +137,11 @@ exec c1 "python3 ask.py s3 greet"
 "#;
     // In real time the command of line 11 may exit before the server does.
     let normalize = |said: String| said.replace("standard input:12: s3 exited", "standard input:11: s3 exited");
-    insta::assert_snapshot!(said_in_both_times_after(script, normalize));
+    assert_output!(said_in_both_times_after(script, normalize));
 }
 
 #[test]
 fn only_programs_with_a_network_of_their_own_can_be_stopped() {
     let script = "cluster servers=1\nstop s1\n";
-    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
+    assert_output!(golden(&Run::start(&[], script).end()));
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use test_needs::needs;
 
 use super::setup::{IDLE_SERVERS, directory_with, output_of, stdout_of};
+use crate::support::messages::assert_output;
 
 fn programs() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor"))
@@ -29,7 +30,7 @@ fn timers_find_a_dead_peer() {
     let script = format!(
         "run \"python3 peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\nawait a0\nawait a1\nawait a2\nawait a3\nawait a4\n"
     );
-    insta::assert_snapshot!(output_of(programs(), &script));
+    assert_output!(output_of(programs(), &script));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -44,7 +45,7 @@ fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
         exec s2 \"python3 peers.py announce second\"
         wait 1s
         log all\n";
-    insta::assert_snapshot!(output_of(programs(), script));
+    assert_output!(output_of(programs(), script));
 }
 
 #[needs(python3, namespaces, ptrace)]

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use insta::assert_snapshot;
 use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
 
 const BANK: &str = include_str!("../../examples/races/bank.txt");
 
@@ -153,7 +153,7 @@ exec s1 "./bank"
 wait 1s
 exec s1 "sh -c 'exec ./bank'"
 "#;
-    assert_snapshot!(run(&bank(), &["-v"], script));
+    assert_output!(run(&bank(), &["-v"], script));
 }
 
 #[needs(namespaces, ptrace, cc)]
@@ -252,7 +252,7 @@ fn stalls_that_could_have_no_effect_are_refused() {
         outputs.push(run(&directory, &["--time", "wall"], &script));
     }
     outputs.push(search(&directory, &format!("{start}cluster servers=1\n"), "1"));
-    assert_snapshot!(outputs.join("\n"));
+    assert_output!(outputs.join("\n"));
 }
 
 #[needs(namespaces, ptrace, python3)]

@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::messages::assert_output;
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";
 const AWAIT_CLIENT: &str = "exec c1 \"sh -c 'until rm /tmp/ready 2>/dev/null; do sleep 0.05; done'\" within 30s";
@@ -156,7 +157,7 @@ fn a_reset_that_cannot_work_is_refused() {
     fs::write(directory.path().join("reset.yaml"), yaml).unwrap();
     let outputs =
         scripts.iter().map(|script| run(&directory, &[], script)).chain([run(&directory, &["reset.yaml"], "")]);
-    insta::assert_snapshot!(outputs.map(|output| golden(&output)).collect::<Vec<_>>().join("\n"));
+    assert_output!(outputs.map(|output| golden(&output)).collect::<Vec<_>>().join("\n"));
 }
 
 #[needs(python3, namespaces, ptrace)]

@@ -6,6 +6,7 @@ pub mod files;
 pub mod generated;
 pub mod in_memory;
 pub mod manual;
+pub mod messages;
 pub mod ports;
 pub mod pseudo_terminal;
 pub mod waiting;

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::messages::{assert_output, message};
 
 /// Returns the exit code of `master check` for a history, and what it prints.
 fn check(history: impl AsRef<[u8]>) -> (i32, String) {
@@ -62,7 +63,7 @@ fn histories_that_an_earlier_release_judged_correctly_keep_their_verdict() {
     }
     assert_eq!(check(edn("0 invoke write 5 | 0 ok write 1 | 1 invoke read nil | 1 ok read 5")).0, 0);
     let stale = edn(r#"0 invoke write ["k" 5] | 0 ok write ["k" 5] | 1 invoke read ["k" nil] | 1 ok read ["k" 4]"#);
-    assert!(check(stale).1.contains("key k is not linearizable"));
+    assert!(check(stale).1.contains(&message("not-linearizable", &["k"])));
     for read in ["\"a\"", "a"] {
         let history = edn(&format!("0 invoke read nil | 0 ok read {read}"));
         let code = |initial| Run::start(&["check", "--initial", initial, "-"], history.clone()).end().status.code();
@@ -179,7 +180,7 @@ fn contradictions_and_ambiguities_are_reported_with_their_line() {
         let (code, printed) = check(history);
         format!("# {name}: exit code {code}\n{printed}")
     };
-    insta::assert_snapshot!(cases.map(report).join("\n"));
+    assert_output!(cases.map(report).join("\n"));
 }
 
 #[test]

@@ -10,6 +10,8 @@ use splitbrain_core::base::{Dice, Draw, ShellCommand, is_printable};
 use tempfile::TempDir;
 use test_needs::needs;
 
+use crate::support::messages::message;
+
 /// Names that a shell or an option parser would misread. Some create the file `ran` if they are not quoted.
 const NAMES: [&[u8]; 8] =
     [b"test", b"-x", b"a b", b"o'brien", b"a'`touch ran`'b", b"$(touch ran)", b"a\ntouch ran\n", b"caf\xe9"];
@@ -105,9 +107,10 @@ fn the_command_that_explains_a_read_works_for_every_key() {
     for key in ["o'brien", "a'`touch${IFS}ran`'b", "$(touch${IFS}ran)", r"a\'b", "-k"] {
         let shell = Shell::new();
         shell.write("SCRIPT", &STALE_READ.replace("KEY", key));
-        shell.paste(&shell.run("master SCRIPT", b""), "what led to it: ", "ERR_KEY");
-        let shown =
-            shell.run("master show SCRIPT", b"").replace("what led to it: --why", "why: master show SCRIPT --why");
+        shell.paste(&shell.run("master SCRIPT", b""), &format!("{} ", message("cause", &[])), "ERR_KEY");
+        let shown = shell
+            .run("master show SCRIPT", b"")
+            .replace(&format!("{} --why", message("cause", &[])), "why: master show SCRIPT --why");
         shell.paste(&shown, "why: ", "ERR_KEY");
     }
 }
@@ -128,7 +131,7 @@ fn commands_after_a_failed_run_work_for_every_path() {
             "show: ",
             "ERR_KEY",
         );
-        shell.paste(&shell.run(r#"master check -- "$1.out""#, name), "what led to it: ", "ERR_KEY");
+        shell.paste(&shell.run(r#"master check -- "$1.out""#, name), &format!("{} ", message("cause", &[])), "ERR_KEY");
     }
 }
 

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::process::{Command, Output};
 
 use super::harness::{Cluster, Console, Plan, ended};
+use crate::support::messages::assert_output;
 
 fn help(program: &str, arguments: &[&str]) -> String {
     let mut command = Command::new(program);
@@ -16,17 +17,17 @@ fn help(program: &str, arguments: &[&str]) -> String {
 
 #[test]
 fn the_options_of_a_server() {
-    insta::assert_snapshot!(help(env!("CARGO_BIN_EXE_server"), &["--help"]));
+    assert_output!(help(env!("CARGO_BIN_EXE_server"), &["--help"]));
 }
 
 #[test]
 fn the_options_of_a_client() {
-    insta::assert_snapshot!(help(env!("CARGO_BIN_EXE_client"), &["--help"]));
+    assert_output!(help(env!("CARGO_BIN_EXE_client"), &["--help"]));
 }
 
 #[test]
 fn the_options_of_a_load() {
-    insta::assert_snapshot!(help(env!("CARGO_BIN_EXE_client"), &["bench", "--help"]));
+    assert_output!(help(env!("CARGO_BIN_EXE_client"), &["bench", "--help"]));
 }
 
 #[test]
@@ -84,7 +85,7 @@ fn command_lines_that_will_not_do() {
         server("1 --servers -1"),
         server("1 --port x"),
     ];
-    insta::assert_snapshot!(texts.join("\n"));
+    assert_output!(texts.join("\n"));
 }
 
 #[test]
@@ -106,7 +107,7 @@ fn folders_and_ports_that_others_use() {
     let protocol = shown(&cluster, "the folder of another protocol", &ended(paxos, ""));
     fs::write(cluster.path("mine/founding.json"), "{}").expect("a file");
     let damaged = run("a founding record that is none", &["1", "--data", "mine"]);
-    insta::assert_snapshot!([in_use, again, port, nowhere, foreign, protocol, damaged].join("\n"));
+    assert_output!([in_use, again, port, nowhere, foreign, protocol, damaged].join("\n"));
 }
 
 #[test]

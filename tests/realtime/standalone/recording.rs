@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 
 use super::harness::{Cluster, Plan, ended};
 use crate::sim::recordings::{self, difference, with_line};
+use crate::support::messages::assert_output;
 use crate::support::waiting::wait_until;
 
 fn replay(file: &Path) -> Output {
@@ -128,7 +129,7 @@ fn what_replay_says() {
     fs::write(place("newer.jsonl"), text.replacen("\"version\":2", "\"version\":3", 1)).expect("a file");
     let files = [file, place("cut.jsonl"), place("changed.jsonl"), place("garbage.jsonl"), place("newer.jsonl")];
     let shown: Vec<_> = files.iter().map(|file| shown(&replay(file))).collect();
-    insta::assert_snapshot!(shown.join("\n").replace(&format!("server-{}", killed % 3 + 1), "server"));
+    assert_output!(shown.join("\n").replace(&format!("server-{}", killed % 3 + 1), "server"));
 }
 
 /// A recording never replaces another file.

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
 
 use super::harness::{Addresses, Cluster, Console, Plan, under_both};
+use crate::support::messages::message;
 
 /// The other options of server 2 or client 1.
 struct Otherwise {
@@ -103,6 +104,9 @@ fn the_folder_and_the_port_of_another_server_are_refused() {
         assert!(remarks.contains("this data directory belongs to server 1, but you started server 2"), "{remarks}");
         let (code, remarks) = start(&mut cluster.server_command(&["7"]));
         assert_eq!(code, Some(2), "{remarks}");
-        assert!(remarks.contains("server 7 is not in the cluster, which has servers 1, 2, 3"), "{remarks}");
+        assert!(
+            remarks.contains(&format!("server 7 {}, which has servers 1, 2, 3", message("not-in-cluster", &[]))),
+            "{remarks}"
+        );
     });
 }

@@ -3,6 +3,7 @@
 use std::os::unix::process::ExitStatusExt as _;
 
 use super::harness::{Cluster, Plan};
+use crate::support::messages::message;
 use crate::support::pseudo_terminal::seen::Seen;
 
 /// The characters that the keys send.
@@ -54,7 +55,7 @@ fn a_server_has_a_prompt_that_completes_and_shows_what_it_holds() {
     seen.wait_for("a:1\r\n");
     seen.wait_for("server 1> ");
     seen.press("putt\r");
-    seen.wait_for("unknown command `putt`");
+    seen.wait_for(&message("unknown-command", &["`putt`"]));
     seen.wait_for("server 1> ");
     seen.press("e\r");
     seen.assert_left(0);
@@ -132,7 +133,7 @@ fn an_answer_that_comes_late_stands_above_the_prompt() {
     seen.wait_for("\n2\r\n");
     seen.wait_for("client 1> ");
     seen.press("get [b]\r");
-    seen.wait_for("write 'b' if you mean a string");
+    seen.wait_for(&message("quote-hint", &["'b'"]));
     seen.wait_for("client 1> ");
     seen.press(CTRL_D);
     seen.assert_left(0);

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{Directory, assert_says};
+use crate::support::messages::message;
 
 const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=20 time=1s\n";
 const PROXY: &str = "run \"python3 idle.py lin-kv\"\n";
@@ -18,7 +19,7 @@ fn only_the_services_that_a_script_allows_can_be_used() {
         ("services none\n", 3, FORBIDDEN),
         ("services seq-kv\n", 3, FORBIDDEN),
         ("services none lin-kv\n", 2, "cannot be combined"),
-        ("services lin-vk\n", 2, "did you mean `lin-kv`?"),
+        ("services lin-vk\n", 2, &message("suggestion", &["`lin-kv`"])),
     ] {
         assert_says(&Directory::with_script(&format!("{PROXY}{services}{WORKLOAD}")).master("s.txt"), code, part);
     }

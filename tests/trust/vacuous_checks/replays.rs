@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{Directory, assert_says};
+use crate::support::messages::message;
 
 const SCRIPT: &str = "run \"python3 idle.py errors\"\nnodes 1\njoinClient c1 n0\nget c1 x\n";
 
@@ -21,7 +22,7 @@ fn a_node_in_real_time_is_refused_and_the_others_are_replayed() {
 fn a_program_that_is_missing_is_not_blamed() {
     let directory = Directory::with_script(SCRIPT);
     directory.master("--out run s.txt");
-    assert_says(&directory.master("replay run"), 0, "with identical output");
+    assert_says(&directory.master("replay run"), 0, &message("replay-matches", &[]));
     std::fs::remove_file(directory.0.path().join("idle.py")).unwrap();
     assert_says(&directory.master("replay run"), 2, "did not start as it did in the recorded run");
 }
