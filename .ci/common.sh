@@ -11,12 +11,6 @@ export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1} CARGO_PRO
 # Tools, and builds that must not replace the ordinary one.
 cache=$CARGO_TARGET_DIR/ci
 
-# The tests start Python thousands of times, and a launcher such as pyenv's takes five times as long as Python.
-# PATH changes only here, because each change compiles the tests again.
-if python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) && [ "$python" != "$(command -v python3)" ]; then
-  PATH="$(dirname "$python"):$PATH"
-fi
-
 # The exit code of a stage in which nothing failed, but something could not be run.
 NOT_RUN=77
 summary=()

@@ -4,7 +4,8 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 use crate::support::messages::{assert_output, message};
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";

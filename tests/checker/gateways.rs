@@ -4,7 +4,8 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
@@ -70,7 +71,7 @@ fn a_store_that_forgets_is_found() {
     let out = folder.path().to_str().expect("UTF-8");
     let python = python_interpreter();
     let explore = |program: &str, seeds: &str| {
-        let program = &program.replacen("python3", &python, 1);
+        let program = &program.replacen("python3", python, 1);
         let search =
             ["explore", "--run", program, "--gateway", "redis", "--servers", "1", "--seeds", seeds, "--out", out];
         Run::start(&search, "").end()

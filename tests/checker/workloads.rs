@@ -8,6 +8,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use crate::support::python::{search_path};
 use crate::support::binary::{Run, golden};
 use crate::support::manual::Page;
 
@@ -293,7 +294,7 @@ fn the_page_shows_a_failing_run() {
         std::fs::write(&path, program).expect("a file");
         std::fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("an executable file");
         let words: Vec<_> = command.split(' ').skip(2).collect();
-        let output = Command::new(env!("CARGO_BIN_EXE_master")).args(words).current_dir(folder.path()).output();
+        let output = Command::new(env!("CARGO_BIN_EXE_master")).env("PATH", search_path()).args(words).current_dir(folder.path()).output();
         golden(&output.expect("the master"))
     };
     let failed = run(program);
@@ -329,7 +330,7 @@ fn go_program(folder: &Path, name: &str, program: &str) -> String {
     fs::write(folder.join("main.go"), program).unwrap();
     fs::write(folder.join("go.mod"), format!("module {name}\n\ngo 1.18\n")).unwrap();
     let mut build = Command::new("go");
-    build.args(["build", "-o", name, "."]).current_dir(folder).env("GOCACHE", folder.join("cache"));
+    build.args(["build", "-o", name, "."]).current_dir(folder);
     assert!(build.status().unwrap().success());
     folder.join(name).to_str().unwrap().to_owned()
 }
@@ -391,7 +392,7 @@ fn a_test_may_be_run_several_times() {
         let words =
             ["maelstrom", "test", "-w", "echo", "--time-limit", "2", "--node-count", "1", "--test-count", count];
         let program = ["--bin", "python3", "--", "tests/maelstrom/workloads.py", "echo", bug];
-        golden(&Command::new(env!("CARGO_BIN_EXE_master")).args(words).args(program).output().expect("the master"))
+        golden(&Command::new(env!("CARGO_BIN_EXE_master")).env("PATH", search_path()).args(words).args(program).output().expect("the master"))
     };
     let right = test("", "3");
     assert!(right.starts_with("exit code: 0\nstdout:\nseed 1\necho: valid\n"), "{right}");
@@ -409,7 +410,7 @@ fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
     let test = |options: &[&str]| {
         let words = ["maelstrom", "test", "--time-limit", "1", "--bin", "python3"];
         let program = ["--", "tests/maelstrom/workloads.py", "echo"];
-        let master = Command::new(env!("CARGO_BIN_EXE_master")).args(words).args(options).args(program).output();
+        let master = Command::new(env!("CARGO_BIN_EXE_master")).env("PATH", search_path()).args(words).args(options).args(program).output();
         golden(&master.expect("the master"))
     };
     let logged = test(&["-w", "echo", "--nodes", "n0,n1", "--log-net-send", "--log-net-recv"]);

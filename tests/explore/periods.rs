@@ -5,7 +5,8 @@ use std::fs;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.

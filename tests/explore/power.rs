@@ -6,7 +6,8 @@ use std::path::Path;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 
 /// A directory with a script, in which a search saves its findings.
 struct Search(TempDir);

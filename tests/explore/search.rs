@@ -18,7 +18,8 @@ use splitbrain_protocols::PROTOCOLS;
 use splitbrain_sim::cluster::Interruption;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, kill, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::assert_output;
 

@@ -6,6 +6,8 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use crate::support::python::{search_path};
+
 const README: &str = include_str!("../../README.md");
 /// The files of the repository that the commands read.
 const FILES: [&str; 5] = [
@@ -46,7 +48,7 @@ fn run(command: &str) -> String {
         fs::copy(root.join(file), copy).unwrap();
     }
     let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
-    let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
+    let path = format!("{}:{}", programs.display(), search_path());
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).current_dir(&directory).env("PATH", path).env("TMPDIR", directory.path());
     String::from_utf8(shell.output().unwrap().stdout).unwrap()

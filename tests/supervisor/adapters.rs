@@ -6,6 +6,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use crate::support::python::{python_interpreter};
 use super::disk_examples::run as run_with_debian_path;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
@@ -130,7 +131,7 @@ sys.stdin = io.StringIO('{"src":"c1","dest":"s1","body":{"type":"txn","msg_id":1
 runpy.run_path("examples/adapters/postgres.py")
 "#;
     for (state, is_conflict) in [("40001", true), ("40003", false)] {
-        let mut python = Command::new("python3");
+        let mut python = Command::new(python_interpreter());
         python.args(["-c", WITH_FAILING_DRIVER, state, "serializable"]).current_dir(env!("CARGO_MANIFEST_DIR"));
         let output = python.output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout).contains("\"code\": 30"), is_conflict, "{output:?}");

@@ -11,6 +11,7 @@ use std::process::Command;
 use tempfile::TempDir;
 use test_needs::needs;
 
+use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
@@ -536,7 +537,7 @@ fn nobody_but_its_own_clients_can_ask_a_program_with_sockets() {
 #[test]
 fn sockets_behave_as_on_linux() {
     for program in ["tests/sockets/linux.py", "tests/sockets/datagrams.py"] {
-        let plain = Command::new("python3").arg(program).output().expect("it runs");
+        let plain = Command::new(python_interpreter()).arg(program).output().expect("it runs");
         let script =
             format!("run \"sleep 600\" network=ip\ncluster servers=1\nexec s1 \"python3 {program}\" within 60s\n");
         let said = Run::start(&["--time", "virtual"], script).end();

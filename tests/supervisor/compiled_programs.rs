@@ -14,8 +14,7 @@ fn build(folder: &Path, command: &[&str]) -> String {
     let program = folder.join("program").display().to_string();
     let mut build = Command::new(command[0]);
     build.args(&command[1..command.len() - 1]).args(["-o", &program, command[command.len() - 1]]);
-    // Go keeps what it has built.
-    let status = build.env("GOCACHE", folder.join("cache")).status();
+    let status = build.status();
     assert!(status.expect("the compiler is there").success());
     program
 }

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
@@ -39,7 +40,7 @@ fn two_nodes_see_what_two_processes_see_on_linux() {
     let (python, program) = (python_interpreter(), "localhost.py");
     let native = Command::new("unshare")
         .current_dir("tests/supervisor")
-        .args(["--map-root-user", "--net", &python, program, "native"])
+        .args(["--map-root-user", "--net", python, program, "native"])
         .output();
     let native = String::from_utf8(native.expect("it starts").stdout).expect("UTF-8");
     assert!(native.lines().count() > 1_300 && native.ends_with("SO_REUSEPORT udp 40 True\n"), "{native}");

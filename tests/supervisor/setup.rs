@@ -5,6 +5,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
+use crate::support::python::{search_path};
 use crate::support::binary::{Run, golden};
 
 /// The start of a script whose nodes only run what `exec` gives them.
@@ -24,7 +25,7 @@ pub fn directory_with(compiler: &[&str], source: &str) -> TempDir {
 pub fn master_after(launch: &str, directory: &Path) -> Command {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{launch} \"$@\""), "sh", env!("CARGO_BIN_EXE_master"), "--time", "virtual"]);
-    command.current_dir(directory).env_remove("CI").env_remove("TF_BUILD").env("COLUMNS", "0");
+    command.current_dir(directory).env("PATH", search_path()).env_remove("CI").env_remove("TF_BUILD").env("COLUMNS", "0");
     command
 }
 

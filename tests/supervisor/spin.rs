@@ -9,7 +9,8 @@ use std::process::Command;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 
 const PROGRAMS: &str = "tests/supervisor/spin";
 const ONE_NODE: &str = "run \"sleep 1000\" network=localhost\ncluster servers=1\n";
@@ -38,7 +39,7 @@ fn build(compiler: &str, source: &str) -> (TempDir, String) {
     let program = directory.path().join("loops").display().to_string();
     let mut words = compiler.split(' ');
     let mut command = Command::new(words.next().unwrap());
-    command.args(words).args([&program, source]).current_dir(PROGRAMS).env("GOCACHE", directory.path().join("cache"));
+    command.args(words).args([&program, source]).current_dir(PROGRAMS);
     assert!(command.status().unwrap().success());
     (directory, program)
 }

@@ -7,7 +7,8 @@ use std::process::Output;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, python_interpreter};
+use crate::support::python::{python_interpreter};
+use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";

@@ -19,6 +19,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::support::python::{search_path};
+
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// The arguments that grade the submission `ada` with the scripts in `hw`.
 const GRADE: [&str; 8] = ["grade", "--jobs", "1", "--scripts", "hw", "--out", "out", "ada"];
@@ -56,7 +58,7 @@ impl Workspace {
 
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(self.path()).env("TMPDIR", self.path().join("tmp")).env("COLUMNS", "0");
+        command.current_dir(self.path()).env("PATH", search_path()).env("TMPDIR", self.path().join("tmp")).env("COLUMNS", "0");
         command
     }
 

@@ -10,6 +10,7 @@ use splitbrain_core::base::{Dice, Draw, ShellCommand, is_printable};
 use tempfile::TempDir;
 use test_needs::needs;
 
+use crate::support::python::{search_path};
 use crate::support::messages::message;
 
 /// Names that a shell or an option parser would misread. Some create the file `ran` if they are not quoted.
@@ -36,7 +37,7 @@ impl Shell {
         let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
         let mut bash = Command::new("bash");
         bash.args(["-c", line, "bash"]).arg(OsStr::from_bytes(argument)).current_dir(&self.0);
-        bash.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+        bash.env("PATH", format!("{}:{}", programs.display(), search_path()));
         let Output { stdout, stderr, .. } = bash
             .env("TMPDIR", self.0.path())
             .env("COLUMNS", "0")

@@ -11,6 +11,7 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::support::python::search_path;
 use crate::support::waiting::holds_within;
 
 /// The longest that any run under test may take: one that takes longer hangs.
@@ -89,19 +90,13 @@ impl Run {
     }
 }
 
-/// Returns the path of `python3` itself. A search starts it dozens of times, and a launcher such as that of pyenv would
-/// multiply the cost.
-pub fn python_interpreter() -> String {
-    let output = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().expect("Python");
-    String::from_utf8_lossy(&output.stdout).trim().to_owned()
-}
-
 /// `master`, to be started in a folder, and not in CI, wherever the tests run.
 pub fn master_in(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
     command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
+command.env("PATH", search_path());
     command
 }
 

@@ -1,0 +1,43 @@
+//! Chooses the Python interpreter once, because the tests start it thousands of times.
+//!
+//! The `python3` on `PATH` is often a launcher such as pyenv's, or has packages with startup hooks. Either takes several
+//! times as long to start as the system's interpreter, and the tests need only the standard library.
+
+use std::io::ErrorKind;
+use std::os::unix::fs::symlink;
+use std::process::Command;
+use std::sync::LazyLock;
+use std::{env, fs};
+
+/// Returns the path of the interpreter.
+pub fn python_interpreter() -> &'static str {
+    INTERPRETER.as_deref().expect("the tests need Python 3.10 or newer")
+}
+
+/// Returns a value for `PATH` in which `python3` is that interpreter, and all other programs are unchanged.
+pub fn search_path() -> &'static str {
+    static PATH: LazyLock<String> = LazyLock::new(|| {
+        let path = env::var("PATH").expect("PATH is set");
+        let Some(interpreter) = &*INTERPRETER else { return path };
+        // Each interpreter has its own directory, so a link from an earlier run is never stale.
+        let directory = format!("{}/python{}", env!("CARGO_TARGET_TMPDIR"), interpreter.replace('/', "-"));
+        fs::create_dir_all(&directory).expect("the target directory is writable");
+        if let Err(error) = symlink(interpreter, format!("{directory}/python3")) {
+            assert_eq!(error.kind(), ErrorKind::AlreadyExists, "{directory}: {error}");
+        }
+        format!("{directory}:{path}")
+    });
+    &PATH
+}
+
+static INTERPRETER: LazyLock<Option<String>> = LazyLock::new(|| {
+    let program = "import sys; assert sys.version_info >= (3, 10); print(sys.executable, end='')";
+    for candidate in ["/usr/bin/python3", "python3"] {
+        if let Ok(output) = Command::new(candidate).args(["-Sc", program]).output()
+            && output.status.success()
+        {
+            return String::from_utf8(output.stdout).ok();
+        }
+    }
+    None
+});
