@@ -3,11 +3,11 @@
 //! Many readers of reports show only the first line. If a node died, that line is from its log, such as `SyntaxError:
 //! invalid syntax`.
 
-use std::ops::Range;
 use std::path::Path;
 
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{FailureKind, StopReason};
+use splitbrain_logs::last_error;
 use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
 use crate::difference::{DiffSide, TextDiff};
@@ -15,10 +15,6 @@ use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
 const OF_LOG: &str = "  | ";
-/// Prefixes of log lines that state why a program ended, in several languages.
-const BEGINNINGS: [&str; 5] = ["panic: ", "fatal error: ", "error: ", "Error: ", "Exception in thread "];
-/// The endings of the names of errors, such as `SyntaxError`.
-const ERROR_NAMES: [&str; 2] = ["Error", "Exception"];
 
 /// Returns in one line why a case did not pass, or `None` if it passed.
 pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
@@ -157,30 +153,12 @@ fn cause_in_words(label: &str, reason: &str, stop: Option<StopReason>) -> RunCau
     // Without a line that names an error, the last line of the log of a node that died is the best one.
     let last =
         || log.len().checked_sub(1).filter(|_| stop.is_some_and(StopReason::is_death)).map(|last| last..last + 1);
-    let Some(named) = cause_in_log(&texts).or_else(last) else {
+    let Some(named) = last_error(&texts).or_else(last) else {
         return RunCause { text: said.clone(), lines: vec![said] };
     };
     let text = format!("{} ({first})", texts[named.clone()].join(" "));
     let lines = log[named].iter().map(|line| (*line).to_owned());
     RunCause { text, lines: std::iter::once(said).chain(lines).collect() }
-}
-
-/// Returns the last line that names an error. If it ends with a colon, as panics of Rust do, the next line belongs to
-/// it.
-fn cause_in_log(log: &[&str]) -> Option<Range<usize>> {
-    let place = log.iter().rposition(|line| names_error(line))?;
-    let has_rest = log[place].ends_with(':') && place + 1 < log.len();
-    Some(place..place + 1 + usize::from(has_rest))
-}
-
-fn names_error(line: &str) -> bool {
-    let is_name = |word: &str| ERROR_NAMES.iter().any(|end| word.trim_end_matches([':', ')']).ends_with(end));
-    // A stack frame of JavaScript or Java may contain the name of an error, and does not explain it.
-    let is_frame = line.starts_with("at ");
-    !is_frame
-        && (BEGINNINGS.iter().any(|begin| line.starts_with(begin))
-            || line.contains(" panicked at ")
-            || line.split(' ').any(is_name))
 }
 
 #[cfg(test)]

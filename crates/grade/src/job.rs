@@ -17,7 +17,6 @@ use splitbrain_container::{
     ExceededLimit, Orphans, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent, full_file_system,
     is_refusal, node_command, refusal,
 };
-use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{
@@ -25,6 +24,7 @@ use splitbrain_core::trace::{
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
 use splitbrain_golden::{end_in_words, first_difference_from};
+use splitbrain_logs::exception_in_file;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
 use splitbrain_sim::experiment::{

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::base::traceback::exception_in;
 use splitbrain_core::trace::{Exhibit, StopReason};
-use splitbrain_core::wording::{identifies_exit, last_output};
+use splitbrain_core::wording::identifies_exit;
 use splitbrain_diagram::{
     Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome,
 };
+use splitbrain_logs::{exception_in, last_output};
 use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
 /// What the operating system says about a failed start, each with what the student has to do. Archives from Windows

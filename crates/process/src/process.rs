@@ -537,7 +537,7 @@ impl Processes {
         if name.is_server() {
             let options = match &program.access {
                 Some(Access::Gateway(gateway, port)) => {
-                    vec![("--gateway", gateway.name.to_owned()), ("--port", signs.port.unwrap_or(*port).to_string())]
+                    vec![("--gateway", gateway.name().to_owned()), ("--port", signs.port.unwrap_or(*port).to_string())]
                 }
                 Some(Access::Commands(ClientCommands { read, write })) => {
                     let text = |words: &[String]| {

@@ -1,4 +1,4 @@
-//! Records a run in a folder: its script, its output and its trace.
+//! Records a run: its script, output and trace in a run directory, and on request its [packets](PacketCapture).
 //!
 //! `docs/record.md` describes the files. Two runs of one script write the same bytes, so no file contains a path, a
 //! process id or the time of day.
@@ -12,6 +12,8 @@
 mod file;
 mod folder;
 mod kept;
+mod packet_capture;
+mod packet_log;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,6 +26,8 @@ pub use folder::{
     HISTORY, RecordDestination, RecordError, TRACE, command_outputs, node_log, node_logs, saved_files, server_logs,
 };
 pub use kept::{BadLimit, KeptRecords};
+pub use packet_capture::{PacketCapture, WRITTEN_BY};
+pub use packet_log::PacketLog;
 use splitbrain_checker::history::History;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceLines};

@@ -4,15 +4,15 @@ use std::io;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::trace::{Memory, Sink, Statistics};
+use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{DiagnosticReport, Source};
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
-    Comparison, OnFinding, OutputForm, ProtocolResult, RunOptions, Script, SnapshotOutput, check, check_comparable,
-    parse_checked, protocols_to_compare, run_script,
+    Comparison, OnFinding, OutputForm, ProtocolResult, RunOptions, Script, SnapshotOutput, Statistics, check,
+    check_comparable, parse_checked, protocols_to_compare, run_script,
 };
 
 use crate::arguments::{CompareArguments, ReportFormat};

@@ -51,14 +51,12 @@ use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_core::trace::{
-    ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
-};
+use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain_host::signals;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_protocols::Protocol;
-use splitbrain_record::{RecordDestination, RecordError, RunRecord};
+use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RecordError, RunRecord, WRITTEN_BY};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{

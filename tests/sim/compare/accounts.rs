@@ -4,11 +4,13 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use splitbrain_core::base::SystemError;
-use splitbrain_core::trace::{Event, EventHeader, Memory, MessageCounts, Observer, Sink, Statistics, is_heartbeat};
+use splitbrain_core::trace::{Event, EventHeader, Memory, MessageCounts, Observer, Sink, is_heartbeat};
 use splitbrain_script as script;
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::{InMemory, Interruption};
-use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, own_program, run_script};
+use splitbrain_sim::experiment::{
+    OnFinding, OutputForm, RunOptions, SnapshotOutput, Statistics, TABLE, own_program, run_script,
+};
 
 use crate::support::files::scripts;
 

@@ -2,7 +2,6 @@
 //!
 //! Nothing here imports another module.
 
-pub mod certificate_errors;
 pub mod clock_rate;
 pub mod date;
 pub mod dice;
@@ -20,7 +19,6 @@ mod shell_command;
 pub mod text;
 pub mod thread_status;
 pub mod time;
-pub mod traceback;
 pub mod verdict;
 pub mod wrap;
 

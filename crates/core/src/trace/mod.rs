@@ -16,14 +16,11 @@ mod message;
 mod migration;
 mod observer;
 mod packet;
-mod packet_capture;
-mod packet_log;
 mod problem;
 mod recording;
 mod saved_trace;
 mod sink;
 mod snapshots;
-mod statistics;
 
 pub use connections::{ConnectionCounts, ConnectionEvent, ConnectionName, Connections};
 pub use event::{
@@ -38,11 +35,8 @@ pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use migration::upgrade_finding;
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{PacketFate, packet_body, packet_in_body};
-pub use packet_capture::{PacketCapture, WRITTEN_BY};
-pub use packet_log::PacketLog;
 pub use problem::{Exhibit, LostElement, Problem, WriteConflict, WriteOrder};
 pub use recording::{MachineStart, RecordingLines, write_output};
 pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
 pub use sink::{Memory, Sink};
 pub use snapshots::{Snapshot, TakenSnapshots};
-pub use statistics::{Figures, Latencies, Statistics, Traffic};

@@ -1,19 +1,15 @@
 //! The failures that commands report. Never change a `frozen` text: after `!` it goes into the transcript of a run that
 //! passes, and the identifier of a failure is derived from it.
 
-use crate::base::traceback::exception_in;
-use crate::base::{NodeName, Span, Time, beginning, is_printable};
+use crate::base::{NodeName, Span, Time};
 use crate::wording::listed;
-
-/// The most characters of a failed command's last line of output that a message quotes.
-const LAST_OUTPUT_CHARACTERS: usize = 200;
 
 two_texts! {
     /// A failure of a command, other than a violation that `verify` or a workload finds.
     CommandFailure {
         NotConverged(limit: Span, why: Disagreement) =>
             frozen("stabilize did not converge within {limit}: {}", why.frozen())
-            message("`stabilize` did not converge within {limit}: {why}")
+            message("`stabilize` did not converge within {limit}: {why}"),
         NotConvergedWithoutDigest(limit: Span, why: Disagreement) =>
             frozen(
                 "stabilize did not converge within {limit}: {}\n  a server tells what it holds by a `digest` in \
@@ -23,13 +19,12 @@ two_texts! {
             message(
                 "`stabilize` did not converge within {limit}: {why}\n  a server must report a `digest` of its state in \
                  `Machine::take_changes`, including at startup"
-            )
+            ),
         BrokenChain(server: NodeName, flaw: String) =>
-            frozen("the blockchain of {} is broken: {flaw}", server.in_words())
-            message("the blockchain of {} is broken: {flaw}", server.in_words())
+            frozen("the blockchain of {} is broken: {flaw}", server.in_words()),
         NoBlockchain(servers: String) =>
             frozen("`parts=hashes` needs a blockchain, and there is none on {servers}")
-            message("`parts=hashes` requires a blockchain, but there is none on {servers}")
+            message("`parts=hashes` requires a blockchain, but there is none on {servers}"),
         WritesNotReported(server: NodeName) =>
             frozen(
                 "the program of {server} does not report what it writes, so nothing is known of its disk; \
@@ -38,73 +33,72 @@ two_texts! {
             message(
                 "cannot simulate the disk of {server}: its program neither reports its writes nor runs under the \
                  supervisor in virtual time; use `kill {server}` to terminate it"
-            )
+            ),
         OnlyForSupervised(server: NodeName, what: String) =>
-            frozen("{what} needs a program under the supervisor, but {server} implements the node protocol")
-            message("{what} needs a program under the supervisor, but {server} implements the node protocol")
+            frozen("{what} needs a program under the supervisor, but {server} implements the node protocol"),
         OutputsNotKnown(server: NodeName) =>
             frozen("{server} runs under the supervisor, so its crash can be scheduled only by disk calls")
             message(
                 "{server} runs under the supervisor, so its crash can be scheduled only by disk calls; use `crash \
                  {server} after N calls`, or `when {server} sends TYPE to B: crash {server}`"
-            )
+            ),
         FlipWithoutFile(server: NodeName) =>
             frozen("`flip` needs a file for {server}")
-            message("`flip` needs a file for {server}; add `in \"FILE\"`, with a path in the data directory")
+            message("`flip` needs a file for {server}; add `in \"FILE\"`, with a path in the data directory"),
 
         // Programs.
         InitUnanswered(limit: Span, nodes: String) =>
             frozen("no answer to `init` within {limit} from {nodes}")
-            message("no response to `init` from {nodes} within {limit}")
+            message("no response to `init` from {nodes} within {limit}"),
         // `problem` says the same as the frozen `missing` and `advice`.
         NotReady(server: NodeName, missing: String, advice: String, problem: String, log: Vec<String>) =>
             frozen("{server} {missing}; {advice}{}", frozen_log(log))
-            message("{server} is not ready: {problem}{}", log_in_words(log))
+            message("{server} is not ready: {problem}{}", log_in_words(log)),
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
-            message("{server} exited unexpectedly: {how}{}", log_in_words(log))
+            message("{server} exited unexpectedly: {how}{}", log_in_words(log)),
         ExitAfterInput(node: NodeName, how: String, log: Vec<String>) =>
             frozen("{node} exited after a typed line: {how}{}", frozen_log(log))
             message(
                 "{node} exited after this line: {how}{}\n  if that is intended, add `expect exit {node}` after the line",
                 log_in_words(log)
-            )
+            ),
         // `evidence` is empty, or indented lines.
         AssertionFailed(node: NodeName, kind: &'static str, message: String, at: Time, evidence: String) =>
             frozen("assertion `{message}` failed; {kind}, on {node}")
-            message("assertion `{message}` ({kind}) failed on {node} at {at} s{evidence}")
+            message("assertion `{message}` ({kind}) failed on {node} at {at} s{evidence}"),
         NoConsole(node: NodeName) =>
             frozen("{node} has no console")
             message(
                 "cannot type at {node}: that needs a program with `network=`, in virtual time; a client needs \
                  `client=\"COMMAND\"` on the `run` line"
-            )
+            ),
         CrashDuringShutdown(node: NodeName, signal: &'static str, log: Vec<String>) =>
             frozen("{node} crashed during its shutdown: {signal}")
-            message("{node} crashed with {signal} while it shut down{}", log_in_words(log))
+            message("{node} crashed with {signal} while it shut down{}", log_in_words(log)),
         StopTimedOut(server: NodeName, limit: Span, signal: String) =>
             frozen("{server} did not end within {limit} of {signal}, and was killed")
-            message("{server} did not exit within {limit} of {signal}, and was killed")
+            message("{server} did not exit within {limit} of {signal}, and was killed"),
         ExecAtDead(node: NodeName) =>
             frozen("{} is dead: nothing runs there", node.in_words())
-            message("cannot run a command on {}: it is dead", node.in_words())
-        ExecFailed(command: String, node: NodeName, code: i32, output: String) =>
+            message("cannot run a command on {}: it is dead", node.in_words()),
+        ExecFailed(command: String, node: NodeName, code: i32, last_output: String) =>
             frozen("`{command}` at {node} ended with the exit code {code}")
-            message("`{command}` on {node} exited with code {code}{}", last_output(output))
-        ExecTimedOut(command: String, node: NodeName, limit: Span, output: String) =>
+            message("`{command}` on {node} exited with code {code}{last_output}"),
+        ExecTimedOut(command: String, node: NodeName, limit: Span, last_output: String) =>
             frozen("`{command}` at {node} did not end within {limit}")
-            message("`{command}` on {node} did not finish within {limit}{}", last_output(output))
+            message("`{command}` on {node} did not finish within {limit}{last_output}"),
         ExecNodeDied(command: String, node: NodeName) =>
             frozen("`{command}` at {node} ended when {node} died")
-            message("`{command}` on {node} was terminated because {node} died")
+            message("`{command}` on {node} was terminated because {node} died"),
 
         // Workloads.
         NoServers =>
             frozen("there are no servers to ask")
-            message("there are no servers to send requests to")
+            message("there are no servers to send requests to"),
         NoClientNodes =>
             frozen("no client node is running")
-            message("`at=clients` needs a running client node; add `clients=N` to the `cluster` line")
+            message("`at=clients` needs a running client node; add `clients=N` to the `cluster` line"),
         RequestsInRealTime =>
             frozen(
                 "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \
@@ -113,28 +107,26 @@ two_texts! {
             message(
                 "requests to TCP servers require virtual time, but this run uses real time; remove `outside` and \
                  `--time wall`"
-            )
+            ),
         NoWorkload =>
             frozen("no workload has run that could have a figure")
-            message("there are no metrics because no workload has run")
+            message("there are no metrics because no workload has run"),
         UnknownMetric(workload: &'static str, metric: String, known: Vec<String>) =>
             frozen("{workload} has no figure `{metric}`; it has {}", listed(known))
-            message("{workload} has no metric `{metric}`; its metrics are {}", listed(known))
+            message("{workload} has no metric `{metric}`; its metrics are {}", listed(known)),
 
         // Expectations. `prefix` is empty, or the script's own message followed by `: `.
         Unexpected(prefix: String, expected: String, found: String) =>
             frozen("{prefix}expected {expected}; found {found}")
-            message("`expect {expected}` failed{}: found {found}", script_message(prefix))
+            message("`expect {expected}` failed{}: found {found}", script_message(prefix)),
         UnmetRequirement(required: String, metric: String) =>
             frozen("expected {required}; found {metric}")
-            message("`require {required}` failed: the measured value is {metric}")
-        DidNotSucceed(command: String) =>
-            frozen("expected `{command}` to succeed")
-            message("expected `{command}` to succeed")
+            message("`require {required}` failed: the measured value is {metric}"),
+        DidNotSucceed(command: String) => frozen("expected `{command}` to succeed"),
         // `output` is empty, or a colon followed by what the command printed.
         DidNotFail(command: String, output: String) =>
             frozen("expected `{command}` to fail; it succeeded{output}")
-            message("expected `{command}` to fail, but it succeeded{}", output_in_words(output))
+            message("expected `{command}` to fail, but it succeeded{}", output_in_words(output)),
     }
 }
 
@@ -143,7 +135,7 @@ two_texts! {
     Disagreement {
         NoMajority =>
             frozen("no servers that are connected are a majority")
-            message("no group of connected servers forms a majority")
+            message("no group of connected servers forms a majority"),
         NoMajorityWithLearner(learner: NodeName) =>
             frozen(
                 "no servers that are connected are a majority; {learner} is a learner since it lost its disk, and \
@@ -152,7 +144,7 @@ two_texts! {
             message(
                 "no group of connected servers forms a majority; {learner} does not count, because it lost its disk \
                  and is a learner"
-            )
+            ),
         NoMajorityWithLearners(learners: Vec<NodeName>) =>
             frozen(
                 "no servers that are connected are a majority; {} are learners since they lost their disks, and do \
@@ -163,16 +155,15 @@ two_texts! {
                 "no group of connected servers forms a majority; {} do not count, because they lost their disks and \
                  are learners",
                 listed(learners)
-            )
+            ),
         InFlight =>
             frozen("what was under way between servers has not arrived")
-            message("messages between servers are still in flight")
+            message("messages between servers are still in flight"),
         Uncommitted(servers: Vec<NodeName>) =>
             frozen("something waits to be decided at {}", listed(servers))
-            message("operations are still uncommitted on {}", listed(servers))
+            message("operations are still uncommitted on {}", listed(servers)),
         Digests(components: Vec<DigestGroups>) =>
-            frozen("{}", joined(components, " differs from ", " without a digest"))
-            message("{}", joined(components, " differs from ", " without a digest"))
+            frozen("{}", joined(components, " differs from ", " without a digest")),
     }
 }
 
@@ -200,23 +191,6 @@ fn joined(components: &[DigestGroups], differs: &str, no_digest: &str) -> String
 /// Returns the script's own message in the `prefix` of [`CommandFailure::Unexpected`], in quotes and parentheses.
 fn script_message(prefix: &str) -> String {
     prefix.strip_suffix(": ").map_or_else(String::new, |message| format!(" (\"{message}\")"))
-}
-
-/// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
-/// place, also if other lines follow it: most runtimes end with a stack frame or their version.
-#[must_use]
-pub fn last_output(output: &str) -> String {
-    let Some(last) = output.lines().map(str::trim).rfind(|line| !line.is_empty()) else { return String::new() };
-    let last = beginning(last, LAST_OUTPUT_CHARACTERS);
-    let text = match exception_in(output) {
-        Some(exception) if exception.contains(&last) => format!("; last output: {exception}"),
-        Some(exception) => format!(" after {exception}; last output: {last}"),
-        None => format!("; last output: {last}"),
-    };
-    // The line must not move the cursor of a terminal.
-    text.chars()
-        .map(|letter| if is_printable(letter) { letter.to_string() } else { letter.escape_default().collect() })
-        .collect()
 }
 
 /// Returns the `output` of [`CommandFailure::DidNotFail`] with a label.

@@ -4,13 +4,15 @@
 //! golden files of users. So each entry of the tables here has two texts:
 //!
 //! - `frozen` goes into transcripts, the `text` of a trace and the trace hash. **It never changes.**
-//! - `message` goes to standard error and into reports. It may be reworded at any time.
+//! - `message` goes to standard error and into reports. It may be reworded at any time. It defaults to `frozen`.
 
 /// Defines an enum from a table of variants, each with the arguments of `format!` for its two texts. `Display` writes
 /// the message.
 macro_rules! two_texts {
+    (@write $entry:expr, $formatter:expr) => { $formatter.write_str(&$entry.frozen()) };
+    (@write $entry:expr, $formatter:expr, $($message:tt)+) => { write!($formatter, $($message)+) };
     ($(#[$doc:meta])* $name:ident {
-        $($variant:ident $(($($field:ident: $type:ty),*))? => frozen($($frozen:tt)*) message($($message:tt)*))*
+        $($variant:ident $(($($field:ident: $type:ty),*))? => frozen($($frozen:tt)*) $(message($($message:tt)*))?,)*
     }) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +36,7 @@ macro_rules! two_texts {
         impl std::fmt::Display for $name {
             fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 match self {
-                    $(Self::$variant $(($($field),*))? => write!(formatter, $($message)*),)*
+                    $(Self::$variant $(($($field),*))? => two_texts!(@write self, formatter $(, $($message)*)?),)*
                 }
             }
         }
@@ -45,7 +47,7 @@ mod failures;
 mod warnings;
 
 pub use failures::{
-    CommandFailure, Disagreement, identifier_of, identifies_exit, identifies_unready_server, last_output, log_in_words,
+    CommandFailure, Disagreement, identifier_of, identifies_exit, identifies_unready_server, log_in_words,
 };
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};
 

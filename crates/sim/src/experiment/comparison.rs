@@ -9,12 +9,12 @@ mod table;
 
 use splitbrain_core::base::Verdict;
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::Figures;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::Diagnostic;
 
 use crate::experiment::check::{listed_protocols, own_program};
 use crate::experiment::command::Statement;
+use crate::experiment::statistics::Figures;
 
 /// The results of one script under several protocols.
 #[derive(Clone, Debug, Default)]

@@ -36,6 +36,7 @@ mod printing;
 mod reference;
 mod request_check;
 mod run;
+mod statistics;
 mod summary;
 mod transcript;
 
@@ -60,5 +61,6 @@ pub use run::{
     run_script_with_promises,
 };
 pub use state::{ScriptFinding, UnansweredOperations};
+pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

@@ -21,7 +21,7 @@ use splitbrain_core::wire::envelope::GiveUp;
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::{NOT_STARTED, output_files};
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
-use splitbrain_core::wording::last_output;
+use splitbrain_logs::last_output;
 
 use crate::growing_file::LineCursor;
 

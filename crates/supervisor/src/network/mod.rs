@@ -7,6 +7,7 @@
 
 pub mod adapters;
 mod control;
+mod gateway;
 pub mod interfaces;
 mod localhost;
 pub mod netlink;

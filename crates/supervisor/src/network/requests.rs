@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
 use rustix::io::Errno;
-use splitbrain_core::gateway::{Access, ClientCommands, Failure, Received, response};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::kind_of;
@@ -16,6 +16,7 @@ use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 use splitbrain_net::{Family, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
 
 use crate::network::Network;
+use crate::network::gateway::{self, Failure, Received, response};
 
 /// The id of the first command for a request. The master's own commands count from 1.
 const FIRST_COMMAND_ID: u64 = 1 << 32;
@@ -69,7 +70,7 @@ fn parse_request(body: &str, access: &Access) -> Result<Request, String> {
         None => return Err(format!("the gateway knows no `{kind}`")),
     };
     match access {
-        Access::Commands(commands) if commands.command(&request.operation()).is_none() => {
+        Access::Commands(commands) if gateway::command(commands, &request.operation()).is_none() => {
             Err(format!("there is no command for `{kind}`"))
         }
         Access::Commands(_) | Access::Gateway(..) | Access::Adapter(_) => Ok(request),
@@ -100,13 +101,14 @@ impl Network {
         let (msg_id, operation) = (request.msg_id(), request.operation());
         let (transport, command) = match self.config.access.clone()? {
             Access::Gateway(gateway, _) => {
-                let exchange = Exchange { socket: None, unsent: (gateway.request)(&operation), received: Vec::new() };
+                let exchange =
+                    Exchange { socket: None, unsent: gateway::request(gateway, &operation), received: Vec::new() };
                 (Transport::Connection(exchange), None)
             }
             Access::Commands(commands) => {
                 let id = FIRST_COMMAND_ID + self.requests.commands;
                 self.requests.commands += 1;
-                (Transport::Command(id), Some((id, commands.command(&operation)?)))
+                (Transport::Command(id), Some((id, gateway::command(&commands, &operation)?)))
             }
             Access::Adapter(_) => return None,
         };
@@ -146,7 +148,7 @@ impl Network {
                 })
             });
             let is_open = exchange.proceed(stack, socket);
-            let answer = (gateway.answer)(operation, Received { bytes: &exchange.received, is_all: !is_open });
+            let answer = gateway::answer(gateway, operation, Received { bytes: &exchange.received, is_all: !is_open });
             let broken = || match exchange.unsent.is_empty() {
                 true => Failure::unknown("the server has closed the connection"),
                 false => Failure::refused("the server takes no connection"),
@@ -171,7 +173,7 @@ impl Network {
         let [stdout, stderr] = output_files(id);
         let file = if code == 0 { stdout } else { stderr };
         let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
-        let answer = ClientCommands::answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
+        let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
     }
 

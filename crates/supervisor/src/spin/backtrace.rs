@@ -12,7 +12,7 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::Signal::{SIGKILL, SIGQUIT};
 use nix::sys::signal::kill;
-use splitbrain_core::base::traceback::running_frame_in;
+use splitbrain_logs::running_frame_in;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask};
 
 use crate::abi::Address;

@@ -48,7 +48,7 @@ pub struct ExploreArguments {
     pub run: Option<String>,
     /// Client protocol that the --run server speaks over TCP. The workload's requests are translated into this
     /// protocol.
-    #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name)))]
+    #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name())))]
     pub gateway: Option<String>,
     /// Your own test script, which starts the servers and checks their behaviour. The search inserts faults where the
     /// script has `nemesis for TIME`, or between `nemesis begin` and `nemesis end`. Without such a line, it inserts them

@@ -11,11 +11,11 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_logs::exception_in_file;
 
 use crate::cluster::protocol_error::Quoted;
 

@@ -7,8 +7,8 @@
 
 use std::borrow::Cow;
 
-use splitbrain_core::base::certificate_errors::file_has_validity_error;
 use splitbrain_core::base::{Date, NodeDate, NodeName, Span};
+use splitbrain_logs::file_has_validity_error;
 
 use crate::cluster::simulation::state::SimulatedCluster;
 

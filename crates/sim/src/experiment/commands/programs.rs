@@ -5,6 +5,7 @@ use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_logs::last_output;
 use splitbrain_script::{
     CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
 };
@@ -113,8 +114,8 @@ pub fn report_failure(
     let (command, output) = (quoted(&started.command), ended.output.clone());
     let failure = match ended.end {
         CommandEnd::Exited(0) => return Ok(()),
-        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, output),
-        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, output),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&output)),
+        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&output)),
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();

@@ -75,10 +75,10 @@ impl Choices for ConsoleChoice {
 pub struct GatewayChoice;
 
 impl Choices for GatewayChoice {
-    type Chosen = &'static Gateway;
+    type Chosen = Gateway;
 
     fn choices() -> Vec<Choice<Self::Chosen>> {
-        GATEWAYS.iter().map(|gateway| Choice::word(gateway.name, gateway)).collect()
+        GATEWAYS.iter().map(|gateway| Choice::word(gateway.name(), *gateway)).collect()
     }
 }
 
@@ -137,7 +137,7 @@ impl RunProgram {
     }
 
     fn spec(&self) -> NodeSpec {
-        let port = self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port.into()));
+        let port = self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port().into()));
         // A program that listens on a port needs a network.
         let network = if port.is_some() { self.network.or(Some(ProgramNetwork::Ip)) } else { self.network };
         // Programs for one machine, and those with a client program, are usually written for terminals.
@@ -166,7 +166,7 @@ impl RunProgram {
 
     fn access(&self) -> Option<Access> {
         if let Some(gateway) = self.gateway {
-            Some(Access::Gateway(gateway, gateway.port))
+            Some(Access::Gateway(gateway, gateway.port()))
         } else if let (Some(read), Some(write)) = (self.read.clone(), self.write.clone()) {
             Some(Access::Commands(ClientCommands { read, write }))
         } else {
@@ -238,7 +238,7 @@ impl Command for RunProgram {
                       supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
                       option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
                       option selects built-in code that speaks the servers' own protocol. It accepts these values:",
-            glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
+            glossary: GATEWAYS.iter().map(|gateway| (gateway.name(), gateway.summary())).collect(),
             example: "run \"python3 server.py\"",
             ..CommandInfo::default()
         }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use splitbrain_core::base::Span;
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Latencies, Traffic};
 
 use crate::experiment::comparison::ProtocolResult;
+use crate::experiment::statistics::{Latencies, Traffic};
 
 /// The version of the format. It grows when a field is removed or changes its meaning, not when one is added.
 const VERSION: u32 = 1;

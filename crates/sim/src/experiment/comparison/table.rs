@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{Span, Time};
-use splitbrain_core::trace::{Figures, Latencies, Traffic};
 
 use crate::experiment::comparison::ProtocolResult;
+use crate::experiment::statistics::{Figures, Latencies, Traffic};
 
 /// The percentiles that are shown. The 100th is the maximum.
 const PERCENTILES: [(&str, u64); 4] = [("p50", 50), ("p90", 90), ("p99", 99), ("max", 100)];

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::certificate_errors::has_validity_error;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
+use splitbrain_logs::has_validity_error;
 
 use crate::cluster::{CommandResult, ErrorStream, NodeCommand, RunError, SimulatedCluster};
 

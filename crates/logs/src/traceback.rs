@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use crate::base::text::beginning;
+use splitbrain_core::base::text::beginning;
 
 /// The most bytes at the beginning of a file that are searched.
 const SEARCHED_BYTES: u64 = 8 << 20;
@@ -118,6 +118,11 @@ fn exception_name(line: &str) -> Option<&str> {
     (is_identifier && (name.contains('.') || name.starts_with(char::is_uppercase))).then_some(name)
 }
 
+/// Returns whether a word follows the convention for names of exceptions, as `SyntaxError` does.
+pub(crate) fn is_exception_class(word: &str) -> bool {
+    word.ends_with("Error") || word.ends_with("Exception")
+}
+
 fn python(report: &[&str]) -> Option<Exception> {
     let has_header = report[0].ends_with("Traceback (most recent call last):");
     if !has_header && !report[0].starts_with("  File \"") {
@@ -197,7 +202,7 @@ fn frame_after_at(line: &str) -> Option<&str> {
 fn thrown(line: &str) -> Option<String> {
     let line =
         line.strip_prefix("Exception in thread \"").and_then(|rest| rest.split_once("\" ")).map_or(line, |x| x.1);
-    let is_name = |word: &&str| ["Error", "Exception"].iter().any(|end| word.trim_end_matches(':').ends_with(end));
+    let is_name = |word: &&str| is_exception_class(word.trim_end_matches(':'));
     let Some(name) = line.split(' ').find(is_name) else {
         // Bun calls a plain `Error` so. A class of the JVM can have any name.
         return (line.starts_with("error: ") || exception_name(line)?.contains('.')).then(|| line.to_owned());

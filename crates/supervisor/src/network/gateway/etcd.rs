@@ -5,20 +5,12 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::ErrorCode;
 
-use crate::gateway::{Failure, Gateway, GatewayAnswer, Received, text_of, value_of};
-use crate::store::{Operation, Value};
-use crate::wire::ErrorCode;
+use super::{Failure, GatewayAnswer, Received, text_of, value_of};
 
-pub(super) const ETCD: Gateway = Gateway {
-    name: "etcd",
-    summary: "sends requests as reads, writes and transactions of the etcd v3 API",
-    port: 2379,
-    request,
-    answer,
-};
-
-fn request(operation: &Operation) -> Vec<u8> {
+pub(super) fn request(operation: &Operation) -> Vec<u8> {
     let encoded = |value: &Value| STANDARD.encode(text_of(value));
     let key = encoded(operation.key());
     let (path, body) = match operation {
@@ -37,7 +29,7 @@ fn request(operation: &Operation) -> Vec<u8> {
     format!("POST /v3/kv/{path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").into_bytes()
 }
 
-fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
+pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
     let text = String::from_utf8_lossy(received.bytes);
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
     let length = head

@@ -6,10 +6,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::store::Operation;
-use crate::trace::{Event, EventHeader, Leader, Measure, NodeEvent, Observer, OperationEvent};
-use crate::wire::{Completion, ErrorCode};
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Event, EventHeader, Leader, Measure, NodeEvent, Observer, OperationEvent};
+use splitbrain_core::wire::{Completion, ErrorCode};
 
 /// Computes the figures of a run. Clones share them: one observes the run, and another returns the result.
 #[derive(Clone, Default)]

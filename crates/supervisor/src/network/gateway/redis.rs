@@ -3,17 +3,10 @@
 //! Source: the specification of RESP, "Redis serialization protocol specification", and for error codes the page
 //! "Redis server errors" of its documentation.
 
-use crate::gateway::{Failure, Gateway, GatewayAnswer, Received, text_of, value_of};
-use crate::store::Operation;
-use crate::wire::ErrorCode;
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::ErrorCode;
 
-pub(super) const REDIS: Gateway = Gateway {
-    name: "redis",
-    summary: "sends each request to the primary, the only server that accepts it",
-    port: 6379,
-    request,
-    answer,
-};
+use super::{Failure, GatewayAnswer, Received, text_of, value_of};
 
 /// Reads a key. `persist` counts as a write, so replicas refuse the script: their values may be old. It changes
 /// nothing, because these keys never expire.
@@ -49,7 +42,7 @@ const REJECTIONS: [&str; 18] = [
     "NOLEADER",
 ];
 
-fn request(operation: &Operation) -> Vec<u8> {
+pub(super) fn request(operation: &Operation) -> Vec<u8> {
     let key = text_of(operation.key());
     match operation {
         Operation::Get { .. } => command(&["EVAL", READ, "1", &key]),
@@ -63,7 +56,7 @@ fn command(words: &[&str]) -> Vec<u8> {
     format!("*{}\r\n{text}", words.len()).into_bytes()
 }
 
-fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
+pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
     let end = received.bytes.windows(2).position(|two| two == b"\r\n")?;
     let (line, rest) = (&received.bytes[..end], &received.bytes[end + 2..]);
     let whole = line;
@@ -101,7 +94,7 @@ fn failure(error: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Value;
+    use splitbrain_core::store::Value;
 
     fn answer_to(operation: &Operation, bytes: &[u8]) -> Option<GatewayAnswer> {
         answer(operation, Received { bytes, is_all: false })

@@ -2,11 +2,10 @@
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-
-use crate::base::{SystemError, Time};
-use crate::trace::{Event, EventHeader, MessageEnd, NodeEvent, Observer, Sink};
-use crate::wire::disk::DISK;
-use crate::wire::envelope::{CLOCK, MASTER};
+use splitbrain_core::base::{SystemError, Time};
+use splitbrain_core::trace::{Event, EventHeader, MessageEnd, NodeEvent, Observer, Sink};
+use splitbrain_core::wire::disk::DISK;
+use splitbrain_core::wire::envelope::{CLOCK, MASTER};
 
 /// Prints messages that are sent, or received, or both.
 pub struct PacketLog {

@@ -3,8 +3,8 @@
 //! The format is pcapng. One block describes the file, one its only network interface, and one each packet, with a
 //! comment if the packet was lost.
 
-use crate::base::{SystemError, Time};
-use crate::trace::{Event, EventHeader, Measure, Observer, PacketFate, Sink};
+use splitbrain_core::base::{SystemError, Time};
+use splitbrain_core::trace::{Event, EventHeader, Measure, Observer, PacketFate, Sink};
 
 /// The name by which the file calls the program that wrote it.
 pub const WRITTEN_BY: &str = "splitbrain";

@@ -1,11 +1,12 @@
 //! Tests figures against small runs that are counted by hand.
 
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::machine::Payload;
+use splitbrain_core::trace::{MessageCounts, MessageName, NodeProgram, Requests};
+use splitbrain_core::wire::ErrorBody;
+use splitbrain_core::wire::control::InvokeOk;
+
 use super::*;
-use crate::base::Incarnation;
-use crate::machine::Payload;
-use crate::trace::{MessageCounts, MessageName, NodeProgram, Requests};
-use crate::wire::ErrorBody;
-use crate::wire::control::InvokeOk;
 
 const CLIENT: NodeName = NodeName::client(1);
 const A: NodeName = NodeName::server(1);

@@ -1,0 +1,75 @@
+//! The ways in which a workload's requests can reach a server that has its own protocol over TCP, such as Redis.
+//!
+//! Scripts choose one, and splitbrain-supervisor implements them.
+
+use serde::{Deserialize, Serialize};
+
+/// How requests of a workload reach a program that talks TCP.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Access {
+    /// By a gateway, which asks at this port.
+    Gateway(Gateway, u16),
+    /// By commands of the user's, which run at the server's node.
+    Commands(ClientCommands),
+    /// By a long-lived user program for each client, which has this command line.
+    Adapter(Vec<String>),
+}
+
+/// The field of a request that names its server, if the adapter runs at a client node.
+pub const SERVER_FIELD: &str = "adapter_server";
+
+/// The commands that read and write a key. In them `{key}` and `{value}` stand for those of the request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientCommands {
+    /// The command that prints the value of a key, and nothing if the key has none.
+    pub read: Vec<String>,
+    /// The command that gives a key a value.
+    pub write: Vec<String>,
+}
+
+/// The protocol of a known server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Gateway {
+    /// etcd's JSON over HTTP.
+    Etcd,
+    /// RESP, which Redis and compatible servers speak.
+    Redis,
+}
+
+/// All gateways.
+pub const GATEWAYS: [Gateway; 2] = [Gateway::Etcd, Gateway::Redis];
+
+impl Gateway {
+    /// Returns the gateway with this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        GATEWAYS.into_iter().find(|gateway| gateway.name() == name)
+    }
+
+    /// Returns the name in scripts.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Etcd => "etcd",
+            Self::Redis => "redis",
+        }
+    }
+
+    /// Returns the description for the help.
+    #[must_use]
+    pub fn summary(self) -> &'static str {
+        match self {
+            Self::Etcd => "sends requests as reads, writes and transactions of the etcd v3 API",
+            Self::Redis => "sends each request to the primary, the only server that accepts it",
+        }
+    }
+
+    /// Returns the TCP port on which such servers usually listen.
+    #[must_use]
+    pub fn port(self) -> u16 {
+        match self {
+            Self::Etcd => 2379,
+            Self::Redis => 6379,
+        }
+    }
+}

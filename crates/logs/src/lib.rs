@@ -1,0 +1,11 @@
+//! Finds the cause of a failure in the output of a user's program: exceptions, panics and certificate errors.
+//!
+//! This output is free text, so all of these functions are heuristics.
+
+mod certificate_errors;
+mod last_lines;
+mod traceback;
+
+pub use certificate_errors::{file_has_validity_error, has_validity_error};
+pub use last_lines::{last_error, last_output};
+pub use traceback::{exception_in, exception_in_file, running_frame_in};
