@@ -45,6 +45,17 @@ fn before_and_after_crash(function: &str) -> (String, String) {
     (before.to_owned(), after.to_owned())
 }
 
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_jump_moves_only_the_date_of_a_node_that_crashed_in_its_first_step() {
+    let script = "run \"sh -c 'echo x >> {data}/file; sleep 100'\" network=ip\ncluster servers=1\ncrash s1 at call 1\n\
+                  clock s1 jump +60min\nrestart s1\nexec s1 \"cat /proc/uptime\"\n";
+    let [with_jump, without_jump] =
+        [script, &script.replace("clock s1 jump +60min\n", "")].map(|script| run_in(directory().path(), &[], script));
+    assert!(with_jump.starts_with("exit code: 0"), "{with_jump}");
+    assert_eq!(with_jump, without_jump);
+}
+
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn every_way_to_write_is_undone() {

@@ -209,7 +209,6 @@ impl SimulatedCluster {
         let node = self.node(name);
         let reported = node.reports_writes && node.disk.program.setup.is_none();
         node.reports_writes = node.host.as_ref().map_or(reported, |host| host.speaks_node_protocol());
-        node.host.iter().for_each(|host| node.clock.follow(&**host));
         node.reads_host_clock = node.as_wall_clock_program().is_some();
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
         // the whole run over.

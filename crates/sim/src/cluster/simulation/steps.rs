@@ -178,6 +178,9 @@ impl SimulatedCluster {
         let incarnation = node.incarnation;
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
+        if state == NodeState::Starting {
+            node.clock.follow(&**host);
+        }
         let mut stalls = Vec::new();
         for observation in host.take_observations() {
             match observation {
