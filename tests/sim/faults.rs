@@ -4,7 +4,7 @@ use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::TraceHash;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script::CommandInfo;
-use splitbrain_sim::cluster::InMemory;
+use splitbrain_sim::cluster::{Capabilities, InMemory, Runtime};
 use splitbrain_sim::experiment::{OutputForm, TABLE};
 
 use crate::support::files::scripts;
@@ -14,6 +14,32 @@ use crate::support::in_memory::{self, Run, Setup};
 #[test]
 fn generated_table_of_faults_is_current() {
     assert_current("docs/faults.md", &faults_as_markdown());
+}
+
+#[test]
+fn generated_table_of_runtimes_is_current() {
+    let mut text = String::from(
+        "| node | virtual time, `clock` | `crash`, [`disk` faults](disks.md) | `date`, `stall`, assertions | \
+         `exec`, `reset` | replay |\n|---|---|---|---|---|---|\n",
+    );
+    for runtime in Runtime::ALL {
+        let node = match runtime {
+            Runtime::InMemory => "built-in, with `--in-process` or from the library",
+            Runtime::Lockstep => "built-in, or [node protocol](node-protocol.md)",
+            Runtime::Supervised => "[Maelstrom program](your-own-nodes.md) under the supervisor",
+            Runtime::Shim => "Maelstrom program with a preloaded module",
+            Runtime::RealTime => "Maelstrom program in real time",
+            Runtime::SupervisedSockets => "[TCP or UDP program](any-program.md) under the supervisor",
+            Runtime::TunDevice => "TCP or UDP program in real time",
+        };
+        let Capabilities { node_protocol, virtual_time, supervisor, network } = runtime.capabilities();
+        let cells = [virtual_time, node_protocol || supervisor, supervisor, network, virtual_time && !network];
+        text += &format!(
+            "| {node} | {} |\n",
+            cells.map(|is_supported| if is_supported { "yes" } else { "no" }).join(" | ")
+        );
+    }
+    assert_current("docs/virtual-time.md", &text);
 }
 
 /// Returns the commands for faults as a table in Markdown: usage, effect, and the scripts that show each. The links

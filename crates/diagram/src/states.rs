@@ -26,7 +26,7 @@ pub fn read_states(
     let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
     let result = replay(trace, assumed, spawner, interruption, &mut |event, node, host, changes| {
         // Programs for Maelstrom do not show their state.
-        if !node.is_server() || !host.speaks_node_protocol() {
+        if !node.is_server() || !host.runtime().capabilities().node_protocol {
             return;
         }
         let (before, reports) = known.entry(node).or_default();

@@ -406,8 +406,9 @@ impl ProgramSchedule {
     fn check_power_loss(&self, run: &mut LiveRun) -> Result<(), RunEnd> {
         let cluster = run.cluster();
         // A supervisor simulates a disk only if the run has asked for one.
-        let has_disk =
-            |server: &NodeName| cluster.can_lose_power(*server) || !self.faults.power && cluster.is_supervised(*server);
+        let has_disk = |server: &NodeName| {
+            cluster.can_lose_power(*server) || !self.faults.power && cluster.capabilities(*server).supervisor
+        };
         let obstacle = if cluster.goes_by_wall_clock() {
             Some("requires virtual time, but the servers run in real time".to_owned())
         } else {

@@ -236,7 +236,7 @@ impl RunConfig<'_> {
             };
             if let Err(RunError::Node(failure)) = &result {
                 let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
-                is_supervised_timeout = is_timeout && runner.cluster().is_supervised(failure.node);
+                is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
             let outcome = runner.outcome(result);
             unready_line = unready_line_of(&outcome);

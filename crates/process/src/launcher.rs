@@ -19,7 +19,7 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
-use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
+use splitbrain_sim::cluster::{Beginning, Interruption, Runtime, ServerProgram, fill_in};
 
 use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
@@ -29,7 +29,7 @@ use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::processors::leave_this_processor;
 use crate::shims::ShimFiles;
-use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
+use crate::timekeeping::{ProgramTimekeeping, TimeMode};
 use crate::wall_clock_host::WallClockHost;
 use crate::watchdog::Watchdog;
 
@@ -114,9 +114,9 @@ impl Launcher {
 
     /// Returns how the program keeps time, or `None` if that is not known. Nodes of splitbrain's own accept lockstep.
     /// With stalls only the supervisor counts as known, so that a first start refuses any other way.
-    pub fn known_timekeeping(&self) -> Option<Timekeeping> {
-        let known = self.user_program().map_or(Some(Timekeeping::Lockstep), |command| self.timekeeping.get(command));
-        known.filter(|way| *way == Timekeeping::Supervised || !self.has_threads_option())
+    pub fn known_timekeeping(&self) -> Option<Runtime> {
+        let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| self.timekeeping.get(command));
+        known.filter(|way| *way == Runtime::Supervised || !self.has_threads_option())
     }
 
     /// Returns whether the script has the option `threads` for this node.
@@ -125,8 +125,8 @@ impl Launcher {
     }
 
     /// Notes how the program keeps time, for its next starts.
-    pub fn note(&self, timekeeping: Timekeeping) {
-        if timekeeping == Timekeeping::Shim && self.timekeeping.mode != TimeMode::Shims {
+    pub fn note(&self, timekeeping: Runtime) {
+        if timekeeping == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
             self.fallbacks.note_shim();
         }
         self.user_program().into_iter().for_each(|command| self.timekeeping.note(command, timekeeping));
@@ -136,7 +136,7 @@ impl Launcher {
     ///
     /// # Errors
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
-    pub fn start(&self, timekeeping: Timekeeping) -> Result<NodePipes, SystemError> {
+    pub fn start(&self, timekeeping: Runtime) -> Result<NodePipes, SystemError> {
         match self.user_program() {
             Some(program) => self.spawn(self.program_command(program, timekeeping)?, NodeProcess::Guard),
             None => self.spawn(self.own_node_command()?, NodeProcess::Node),
@@ -281,7 +281,7 @@ impl Launcher {
     /// See [`Launcher::start`].
     pub fn start_by_wall_clock(&self) -> Result<WallClockHost, SystemError> {
         leave_this_processor();
-        Ok(WallClockHost::new(self.name, self.start(Timekeeping::WallClock)?))
+        Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
     }
 
     /// Returns the command of `master node` in this role, without the arguments of the role.
@@ -302,16 +302,16 @@ impl Launcher {
     }
 
     /// Returns the command of a guard that runs a program of the user's.
-    fn program_command(&self, program: &[String], timekeeping: Timekeeping) -> Result<Command, SystemError> {
-        let has_helper = self.confinement.is_some() || timekeeping == Timekeeping::Supervised;
+    fn program_command(&self, program: &[String], timekeeping: Runtime) -> Result<Command, SystemError> {
+        let has_helper = self.confinement.is_some() || timekeeping == Runtime::Supervised;
         let mut command = self.guard_command(if has_helper { Guarded::Helper } else { Guarded::Program })?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
-        if timekeeping == Timekeeping::Shim {
+        if timekeeping == Runtime::Shim {
             command.envs(self.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
         command.arg("--").args(self.confining_command()?);
-        if timekeeping == Timekeeping::Supervised {
+        if timekeeping == Runtime::Supervised {
             command.args(self.supervisor()).arg("--");
         }
         command.args(program.iter().map(|word| fill_in(word, self.name)));

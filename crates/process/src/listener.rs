@@ -13,12 +13,11 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 use splitbrain_core::base::NodeName;
-use splitbrain_sim::cluster::{ProtocolError, Transport};
+use splitbrain_sim::cluster::{ProtocolError, Runtime, Transport};
 
 use crate::activity::{computes_below, threads_below};
 use crate::node_process::NodeProcess;
 use crate::stalled::Stall;
-use crate::timekeeping::Timekeeping;
 
 /// For how many polls a listener may be stalled. They are [`limits::LISTENER_POLL`](splitbrain_core::base::limits::LISTENER_POLL) apart.
 const STALLED_POLLS: u32 = 4;
@@ -48,9 +47,9 @@ pub(super) struct ListenerMonitor {
 
 impl ListenerMonitor {
     /// Returns `None` for a node of splitbrain's own.
-    pub fn new(name: NodeName, process: NodeProcess, timekeeping: Timekeeping) -> Option<Self> {
+    pub fn new(name: NodeName, process: NodeProcess, runtime: Runtime) -> Option<Self> {
         let NodeProcess::Guard(guard) = process else { return None };
-        let has_shim = timekeeping == Timekeeping::Shim;
+        let has_shim = runtime == Runtime::Shim;
         Some(Self { name, guard, seen: None, has_shim, stall: None, stalled_polls: 0 })
     }
 

@@ -22,14 +22,14 @@ use splitbrain_container as container;
 use splitbrain_core::base::{NodeName, SystemError, limits};
 use splitbrain_protocols::node;
 use splitbrain_sim::cluster::{
-    Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Transport, how_it_died,
+    Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Runtime, Transport,
+    how_it_died,
 };
 
 use crate::activity::computes_below;
 use crate::listener::ListenerMonitor;
 use crate::node_process::NodeProcess;
 use crate::processors::allowed_processors;
-use crate::timekeeping::Timekeeping;
 use crate::watchdog::Watchdog;
 
 /// The most bytes of a log that are read for its last lines.
@@ -277,8 +277,8 @@ impl NodePipes {
 /// Programs that listen on a socket instead of answering `init`.
 impl NodePipes {
     /// Notes that the node is given `init`.
-    pub fn begin_init(&mut self, timekeeping: Timekeeping) {
-        self.listener = ListenerMonitor::new(self.name, self.process, timekeeping);
+    pub fn begin_init(&mut self, runtime: Runtime) {
+        self.listener = ListenerMonitor::new(self.name, self.process, runtime);
     }
 
     /// Notes that the node has answered `init`. Its sockets are no error then.

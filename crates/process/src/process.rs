@@ -25,7 +25,7 @@ use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
     Beginning, Host, Interruption, LineCapture, NodeFiles, NodeSpec, NodeStart, OptionRequirement, Ports,
-    ProgramNetwork, ReadinessProbe, ReadinessSigns, ServerProgram, Spawner, Transport, WorkingDirectory,
+    ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
 use crate::fallbacks::HostFallbacks;
@@ -42,7 +42,7 @@ use crate::processors::{leave_this_processor, on_all_processors, stay_on_process
 use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
 use crate::starting;
-use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
+use crate::timekeeping::{ProgramTimekeeping, TimeMode};
 use crate::undo_logs::UndoLogs;
 use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
@@ -63,7 +63,7 @@ pub struct Processes {
     undo_logs: UndoLogs,
     timekeeping: ProgramTimekeeping,
     /// The processes that [`Spawner::prepare`] has started, and how, until their nodes are spawned.
-    prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
+    prepared: BTreeMap<NodeName, (Runtime, NodePipes)>,
     /// The nodes with a network of their own that [`Spawner::prepare`] has started, until they are spawned.
     prepared_with_network: BTreeMap<NodeName, StartedNode>,
     /// The directories of each node with a network.
@@ -296,7 +296,7 @@ impl Processes {
         let is_idle = |words| self.idle.as_ref().is_some_and(|idle| idle.has(name, words));
         let start = starting::expected_timekeeping(&launcher);
         // A supervisor must know its disk before the program starts.
-        let must_wait = start == Timekeeping::WallClock || start == Timekeeping::Supervised && beginning.may_have_disk;
+        let must_wait = start == Runtime::RealTime || start == Runtime::Supervised && beginning.may_have_disk;
         if !must_wait && !launcher.user_program().is_some_and(is_idle) {
             self.prepared.insert(name, (start, launcher.start(start)?));
         }
@@ -575,7 +575,8 @@ impl Processes {
         self.keep_directories(name, directories);
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
         let readiness = ReadinessProbe::new(signs, ports, &launcher.log, log_start);
-        let host = ProcessHost::of_network_supervisor(name, pipes, lines).with_disk(launcher.disk.is_some());
+        let host =
+            ProcessHost::new(name, pipes, Runtime::SupervisedSockets, lines, None).with_disk(launcher.disk.is_some());
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }
 

@@ -12,12 +12,14 @@ use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
-use splitbrain_sim::cluster::{DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
+use splitbrain_sim::cluster::{
+    DiskAnswer, Host, HostControl, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup,
+    SupervisorControl,
+};
 
 use crate::idle::IdlePlace;
 use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
 use crate::pipes::NodePipes;
-use crate::timekeeping::Timekeeping;
 
 /// The most bytes of inputs that a node may have ahead of its steps.
 const BYTES_AHEAD: usize = 32 * 1024;
@@ -32,7 +34,7 @@ pub(super) struct ProcessHost {
     text: String,
     pub pipes: NodePipes,
     /// How the program was started. Its first line may show that it accepts lockstep itself.
-    timekeeping: Timekeeping,
+    runtime: Runtime,
     /// With a shim, the `msg_id` of `init` until the program has answered it. The program may let time pass before
     /// that.
     unanswered_init: Option<u64>,
@@ -43,12 +45,11 @@ pub(super) struct ProcessHost {
     can_begin_anew: bool,
     /// The place in which the process waits for the next run, if there may be one.
     next_run: Option<IdlePlace>,
-    /// The events that were not taken yet. `None` unless the process is the supervisor of a node with a network or a
-    /// disk: from any other process, the line of an event is a protocol error.
-    events: Option<Vec<SupervisorEvent>>,
-    /// The disk calls that were not taken yet. `None` unless a supervisor simulates the disk.
-    disk_calls: Option<Vec<DiskCall>>,
-    /// The observations that a supervisor has reported, and that were not taken yet.
+    /// Whether a supervisor simulates the disk.
+    has_disk: bool,
+    /// What a supervisor has reported, until it is taken.
+    events: Vec<SupervisorEvent>,
+    disk_calls: Vec<DiskCall>,
     observations: Vec<Observation>,
 }
 
@@ -91,7 +92,7 @@ impl ProcessHost {
     pub fn new(
         name: NodeName,
         pipes: NodePipes,
-        timekeeping: Timekeeping,
+        runtime: Runtime,
         lines: LineCapture,
         next_run: Option<IdlePlace>,
     ) -> Self {
@@ -99,35 +100,28 @@ impl ProcessHost {
             name,
             text: name.to_string(),
             pipes,
-            timekeeping,
+            runtime,
             unanswered_init: None,
             agreement: None,
             wants_log: lines == LineCapture::Wanted,
             ahead: LinesAhead::default(),
             can_begin_anew: false,
             next_run,
-            events: None,
-            disk_calls: None,
+            has_disk: false,
+            events: Vec::new(),
+            disk_calls: Vec::new(),
             observations: Vec::new(),
         }
     }
 
-    /// Takes over the supervisor of a node with a network, which speaks the node protocol and also reports events.
-    pub fn of_network_supervisor(name: NodeName, pipes: NodePipes, lines: LineCapture) -> Self {
-        Self { events: Some(Vec::new()), ..Self::new(name, pipes, Timekeeping::Lockstep, lines, None) }
-    }
-
     /// Notes whether the process was started with a simulated disk, which only a supervisor uses.
     pub fn with_disk(self, has_disk: bool) -> Self {
-        if !has_disk || !self.is_supervised() {
-            return self;
-        }
-        Self { events: Some(Vec::new()), disk_calls: Some(Vec::new()), ..self }
+        Self { has_disk: has_disk && self.runtime.capabilities().supervisor, ..self }
     }
 
     /// Returns the events that the supervisor has reported since the last call.
     pub fn take_events(&mut self) -> Vec<SupervisorEvent> {
-        self.events.as_mut().map(std::mem::take).unwrap_or_default()
+        std::mem::take(&mut self.events)
     }
 
     /// Tells the supervisor how the ports of other nodes have changed. A step must follow.
@@ -161,7 +155,7 @@ impl ProcessHost {
 
     /// Returns whether a shim or a supervisor speaks for the program.
     fn has_speaker(&self) -> bool {
-        self.timekeeping != Timekeeping::Lockstep
+        matches!(self.runtime, Runtime::Shim | Runtime::Supervised)
     }
 
     fn speaker(&self) -> Speaker {
@@ -174,7 +168,7 @@ impl ProcessHost {
 
     /// Returns the date for the line of a step. For any node but a supervisor it is the default, which is not written.
     fn date_in(&self, header: StepHeader) -> NodeDate {
-        if self.is_supervised() { header.date } else { NodeDate::default() }
+        if self.runtime.capabilities().supervisor { header.date } else { NodeDate::default() }
     }
 
     /// Returns the line with `init` for a program with a shim or a supervisor. These read their own fields in the
@@ -182,7 +176,7 @@ impl ProcessHost {
     fn init_with_offer(&self, StepHeader { now, step, .. }: StepHeader, init: &Init) -> Vec<u8> {
         let offer = json!({"lockstep": LOCKSTEP, "seed": init.seed, "incarnation": init.incarnation});
         let (node, body, now) = (init.node_id, init_of_maelstrom(init), now.0);
-        let source = if self.timekeeping == Timekeeping::Supervised { FIRST_CLIENT } else { MASTER };
+        let source = if self.runtime == Runtime::Supervised { FIRST_CLIENT } else { MASTER };
         format!(
             "{{\"src\":\"{source}\",\"dest\":\"{node}\",\"now\":{now},\"step\":{step},\"offer\":{offer},\"body\":{body}}}\n"
         )
@@ -201,7 +195,9 @@ impl ProcessHost {
         let problem = match parse(&self.text, line, speaker)? {
             NodeLine::InitOk(answer) if answer.in_reply_to == init.msg_id && answer.lockstep == Some(LOCKSTEP) => {
                 // A program that accepts lockstep itself does not let the shim speak.
-                self.timekeeping = Timekeeping::Lockstep;
+                if has_speaker {
+                    self.runtime = Runtime::Lockstep;
+                }
                 (self.agreement, self.can_begin_anew) = (answer.agreement, answer.reset == Some(true));
                 return self.read_step(step, output);
             }
@@ -229,28 +225,30 @@ impl ProcessHost {
 
     /// Reads lines until `done`.
     fn read_step(&mut self, step: u64, output: &mut StepOutput) -> Result<(), ProtocolError> {
+        let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
+        // From any other process, the line of an event is a protocol error.
+        let has_events = self.has_disk || self.runtime == Runtime::SupervisedSockets;
         loop {
-            let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
-            let may_observe = self.is_supervised() && self.observations.len() < limits::OUTPUTS_IN_A_STEP;
+            let may_observe =
+                self.runtime.capabilities().supervisor && self.observations.len() < limits::OUTPUTS_IN_A_STEP;
             let line = self.pipes.receive()?;
-            let mut event = SupervisorEvent::parse_line(line);
-            if let Some(SupervisorEvent::Observed(found)) =
-                event.take_if(|it| may_observe && matches!(it, SupervisorEvent::Observed(_)))
-            {
-                self.observations.push(found);
-                continue;
-            }
-            if let (Some(events), Some(event)) = (&mut self.events, event) {
-                let calls = self.disk_calls.as_ref().map_or(0, Vec::len);
-                if events.len() >= limits::OUTPUTS_IN_A_STEP || calls >= DISK_CALLS_IN_A_STEP {
-                    return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
+            // Events are not among the lines of the step, which a replay compares.
+            match SupervisorEvent::parse_line(line) {
+                Some(SupervisorEvent::Observed(found)) if may_observe => {
+                    self.observations.push(found);
+                    continue;
                 }
-                // An event is not among the lines of the step, which a replay compares.
-                match (event, &mut self.disk_calls) {
-                    (SupervisorEvent::DiskCall(call), Some(calls)) => calls.push(call),
-                    (event, _) => events.push(event),
+                Some(event) if has_events => {
+                    if self.events.len() >= limits::OUTPUTS_IN_A_STEP || self.disk_calls.len() >= DISK_CALLS_IN_A_STEP {
+                        return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
+                    }
+                    match event {
+                        SupervisorEvent::DiskCall(call) => self.disk_calls.push(call),
+                        event => self.events.push(event),
+                    }
+                    continue;
                 }
-                continue;
+                Some(_) | None => {}
             }
             let begin = output.lines.len();
             keep_line(line, &mut output.lines);
@@ -276,7 +274,7 @@ impl ProcessHost {
                     self.unanswered_init = None;
                     self.agreement = answer.agreement;
                     // A supervisor cannot set back what the program has drawn from chance.
-                    self.can_begin_anew = answer.reset == Some(true) && self.timekeeping != Timekeeping::Supervised;
+                    self.can_begin_anew = answer.reset == Some(true) && self.runtime != Runtime::Supervised;
                 }
                 NodeLine::InitOk(InitOk { in_reply_to, .. }) if self.unanswered_init.is_some() => {
                     let reason = format!("`in_reply_to` is {in_reply_to}, but must be the `msg_id` of `init`");
@@ -297,13 +295,17 @@ impl ProcessHost {
 }
 
 impl Host for ProcessHost {
+    fn runtime(&self) -> Runtime {
+        self.runtime
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
         let date = self.date_in(header);
         input.write(&mut output.line, self.name, header);
         add_date(&mut output.line, date);
         if let StepInput::Init(_) = input {
-            self.pipes.begin_init(self.timekeeping);
+            self.pipes.begin_init(self.runtime);
         }
         match input {
             _ if !self.ahead.are_over() => {
@@ -333,7 +335,7 @@ impl Host for ProcessHost {
             StepInput::Input(_) | StepInput::DiskSpace(_) => self.read_step(header.step, output),
         };
         match &result {
-            Ok(()) if self.is_ready() => self.pipes.end_init(),
+            Ok(()) if self.unanswered_init.is_none() => self.pipes.end_init(),
             Err(ProtocolError::Line { problem: LineProblem::Malformed(_), .. }) => self.pipes.await_listener(),
             Ok(()) | Err(_) => {}
         }
@@ -379,52 +381,12 @@ impl Host for ProcessHost {
         Ok(answer)
     }
 
-    fn speaks_node_protocol(&self) -> bool {
-        !self.has_speaker()
+    fn startup(&self) -> Startup {
+        if self.unanswered_init.is_some() { Startup::Pending } else { Startup::Ready { agreement: self.agreement } }
     }
 
-    fn is_supervised(&self) -> bool {
-        self.timekeeping == Timekeeping::Supervised || self.events.is_some()
-    }
-
-    fn has_program_disk(&self) -> bool {
-        self.disk_calls.is_some()
-    }
-
-    fn take_observations(&mut self) -> Vec<Observation> {
-        std::mem::take(&mut self.observations)
-    }
-
-    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
-        self.disk_calls.as_mut().map(std::mem::take).unwrap_or_default()
-    }
-
-    fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
-        let (mut line, mut losses, mut gaps) = (Vec::new(), Vec::new(), Vec::new());
-        write_line(&mut line, DISK, self.name, |out| write_json(out, order));
-        self.pipes.send(&line)?;
-        loop {
-            let line = self.pipes.receive()?;
-            match SupervisorEvent::parse_line(line) {
-                Some(SupervisorEvent::DiskLoss(loss)) => losses.push(loss),
-                Some(SupervisorEvent::Observed(Observation::Gap(gap))) => gaps.push(gap),
-                Some(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error }) => {
-                    self.pipes.finish()?;
-                    let attempt = format!("simulate the disk of {}", self.name);
-                    let failed = |error| Err(SystemError { attempt, source: std::io::Error::other(error) });
-                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes, gaps }), failed));
-                }
-                _ => return Err(malformed(line, "the supervisor did not answer an order for the disk")),
-            }
-        }
-    }
-
-    fn is_ready(&self) -> bool {
-        self.unanswered_init.is_none()
-    }
-
-    fn agreement(&self) -> Option<Consistency> {
-        self.agreement
+    fn control(&mut self) -> HostControl<'_> {
+        if self.runtime.capabilities().supervisor { HostControl::Supervised(self) } else { HostControl::StepsOnly }
     }
 
     fn kill(&mut self) {
@@ -453,6 +415,36 @@ impl Host for ProcessHost {
 
     fn process(&self) -> Option<&dyn HostedProcess> {
         Some(&self.pipes)
+    }
+}
+
+impl SupervisorControl for ProcessHost {
+    fn take_observations(&mut self) -> Vec<Observation> {
+        std::mem::take(&mut self.observations)
+    }
+
+    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
+        std::mem::take(&mut self.disk_calls)
+    }
+
+    fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
+        let (mut line, mut losses, mut gaps) = (Vec::new(), Vec::new(), Vec::new());
+        write_line(&mut line, DISK, self.name, |out| write_json(out, order));
+        self.pipes.send(&line)?;
+        loop {
+            let line = self.pipes.receive()?;
+            match SupervisorEvent::parse_line(line) {
+                Some(SupervisorEvent::DiskLoss(loss)) => losses.push(loss),
+                Some(SupervisorEvent::Observed(Observation::Gap(gap))) => gaps.push(gap),
+                Some(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error }) => {
+                    self.pipes.finish()?;
+                    let attempt = format!("simulate the disk of {}", self.name);
+                    let failed = |error| Err(SystemError { attempt, source: std::io::Error::other(error) });
+                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes, gaps }), failed));
+                }
+                _ => return Err(malformed(line, "the supervisor did not answer an order for the disk")),
+            }
+        }
     }
 }
 

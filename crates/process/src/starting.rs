@@ -25,41 +25,45 @@ use splitbrain_core::base::{NodeKind, SystemError};
 use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_protocols::node::{StepInput, StepOutput};
-use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted};
+use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
 
 use crate::hash_seed::hash_seed;
 use crate::idle::{IdleNodes, IdlePlace};
 use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
-use crate::timekeeping::{TimeMode, Timekeeping};
+use crate::timekeeping::TimeMode;
 
 /// Returns the ways in which a program may run, the most likely one first.
-fn ways_of(launcher: &Launcher) -> Vec<Timekeeping> {
-    use Timekeeping::{Lockstep, Shim, Supervised, WallClock};
+fn ways_of(launcher: &Launcher) -> Vec<Runtime> {
+    use Runtime::{Lockstep, RealTime, Shim, Supervised};
     let ways: &[_] = match launcher.timekeeping.mode {
-        TimeMode::Auto => &[Lockstep, Supervised, Shim, WallClock],
+        TimeMode::Auto => &[Lockstep, Supervised, Shim, RealTime],
         TimeMode::Virtual => &[Lockstep, Supervised, Shim],
-        TimeMode::Shims => &[Lockstep, Shim, WallClock],
-        TimeMode::Wall => &[Lockstep, WallClock],
+        TimeMode::Shims => &[Lockstep, Shim, RealTime],
+        TimeMode::Wall => &[Lockstep, RealTime],
     };
     // Servers that are named as in Maelstrom mostly run programs for it, which do not know lockstep. One that does accepts it
     // from the shim's line.
     let is_of_maelstrom = launcher.name.kind == NodeKind::Node;
-    let may_work = |way: &Timekeeping| match way {
-        Lockstep => !is_of_maelstrom,
-        Supervised => cfg!(target_arch = "x86_64"),
-        Shim | WallClock => !launcher.has_threads_option(),
-    };
-    ways.iter().copied().filter(may_work).collect()
+    let mut ways = ways.to_vec();
+    if is_of_maelstrom {
+        ways.retain(|way| *way != Lockstep);
+    }
+    if !cfg!(target_arch = "x86_64") {
+        ways.retain(|way| *way != Supervised);
+    }
+    if launcher.has_threads_option() {
+        // Lockstep is still tried, to tell the user why the option cannot work.
+        ways.retain(|way| [Lockstep, Supervised].contains(way));
+    }
+    ways
 }
 
 /// Returns how to start a node: in the way that is known of its program, or else in the most likely one.
-pub(super) fn expected_timekeeping(launcher: &Launcher) -> Timekeeping {
+pub(super) fn expected_timekeeping(launcher: &Launcher) -> Runtime {
     // No way is left for stalls that `--time` rules out, and these are refused before the node gets `init`.
-    launcher
-        .known_timekeeping()
-        .unwrap_or_else(|| ways_of(launcher).first().copied().unwrap_or(Timekeeping::Supervised))
+    launcher.known_timekeeping().unwrap_or_else(|| ways_of(launcher).first().copied().unwrap_or(Runtime::Supervised))
 }
 
 /// Returns the host of a node that waits for `init`. The node goes on with a process that an earlier run has left idle,
@@ -67,7 +71,7 @@ pub(super) fn expected_timekeeping(launcher: &Launcher) -> Timekeeping {
 pub(super) fn spawn(
     launcher: Launcher,
     idle: Option<&Rc<IdleNodes>>,
-    prepared: Option<(Timekeeping, NodePipes)>,
+    prepared: Option<(Runtime, NodePipes)>,
     lines: LineCapture,
 ) -> Result<Box<dyn Host>, SystemError> {
     let start = expected_timekeeping(&launcher);
@@ -76,7 +80,7 @@ pub(super) fn spawn(
     if launcher.known_timekeeping().is_none() {
         return Ok(Box::new(FirstStart { launcher, lines, idle: idle.cloned(), prepared, successor: None }));
     }
-    if start == Timekeeping::WallClock {
+    if start == Runtime::RealTime {
         return Ok(Box::new(launcher.start_by_wall_clock()?));
     }
     let place = launcher.place_in(idle);
@@ -100,12 +104,17 @@ struct FirstStart {
 }
 
 impl Host for FirstStart {
+    fn runtime(&self) -> Runtime {
+        // Until the first step shows otherwise.
+        Runtime::Lockstep
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         let cannot_start =
             |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
         let mut first: Option<(ProtocolError, Vec<u8>)> = None;
         for way in ways_of(&self.launcher) {
-            if way == Timekeeping::WallClock {
+            if way == Runtime::RealTime {
                 self.launcher.note(way);
                 let host = self.launcher.start_by_wall_clock().map_err(|error| cannot_start(error, &output.line))?;
                 return self.successor.insert(Box::new(host)).step(header, input, output);
@@ -157,7 +166,7 @@ impl Host for FirstStart {
 }
 
 /// Returns whether a program may run in the next way that has failed in this one with this error.
-fn next_may_work(way: Timekeeping, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
+fn next_may_work(way: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
     let may_die_of_fields = |host: &mut ProcessHost| {
         let lines = host.last_stderr_lines();
         output.lines.is_empty()
@@ -166,17 +175,17 @@ fn next_may_work(way: Timekeeping, error: &ProtocolError, host: &mut ProcessHost
     };
     match (way, error) {
         (_, ProtocolError::NoVirtualTime) => true,
-        (Timekeeping::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
-        (Timekeeping::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
-        (Timekeeping::Lockstep | Timekeeping::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host),
+        (Runtime::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
+        (Runtime::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
+        (Runtime::Lockstep | Runtime::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host),
         _ => false,
     }
 }
 
 impl Launcher {
     /// Refuses stalls for a program that has started without a supervisor.
-    fn check_stalls(&self, way: Timekeeping) -> Result<(), ProtocolError> {
-        if way == Timekeeping::Supervised || !self.has_threads_option() {
+    fn check_stalls(&self, way: Runtime) -> Result<(), ProtocolError> {
+        if way == Runtime::Supervised || !self.has_threads_option() {
             return Ok(());
         }
         Err(ProtocolError::GaveUp(GiveUp {

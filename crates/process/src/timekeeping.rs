@@ -4,6 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use splitbrain_sim::cluster::Runtime;
+
 /// How time passes in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimeMode {
@@ -18,36 +20,23 @@ pub enum TimeMode {
     Shims,
 }
 
-/// How a program keeps time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timekeeping {
-    /// In steps of virtual time: the program accepts lockstep itself.
-    Lockstep,
-    /// In steps of virtual time: a shim accepts lockstep for the program.
-    Shim,
-    /// In steps of virtual time: a supervisor runs the program, and accepts lockstep for it.
-    Supervised,
-    /// By the wall clock.
-    WallClock,
-}
-
 /// The time mode of a run, and how each program keeps time that has started so far. Clones share the latter, so that
 /// the next run does not have to find it out again.
 #[derive(Clone, Default)]
 pub(super) struct ProgramTimekeeping {
     pub mode: TimeMode,
     /// The programs by their command lines, as the script has them.
-    known: Rc<RefCell<BTreeMap<Vec<String>, Timekeeping>>>,
+    known: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
 }
 
 impl ProgramTimekeeping {
     /// Returns how a program keeps time, or `None` if it has never started.
-    pub fn get(&self, command: &[String]) -> Option<Timekeeping> {
+    pub fn get(&self, command: &[String]) -> Option<Runtime> {
         self.known.borrow().get(command).copied()
     }
 
     /// Notes how a program keeps time, for its next starts.
-    pub fn note(&self, command: &[String], timekeeping: Timekeeping) {
+    pub fn note(&self, command: &[String], timekeeping: Runtime) {
         self.known.borrow_mut().insert(command.to_vec(), timekeeping);
     }
 }

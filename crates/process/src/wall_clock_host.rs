@@ -11,13 +11,13 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, StepHeader, write_line};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    Host, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, WallClock, WallClockProgram,
+    Host, HostControl, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, Runtime, Startup, WallClock,
+    WallClockProgram,
 };
 
 use crate::node_line::{NodeLine, Speaker, parse};
 use crate::pipes::NodePipes;
 use crate::process_host::init_of_maelstrom;
-use crate::timekeeping::Timekeeping;
 
 /// The most bytes that may wait for a program that does not read its standard input.
 const UNSENT_BYTES: usize = 64 * 1024 * 1024;
@@ -103,7 +103,7 @@ impl WallClockProgram for WallClockHost {
 
     fn confirm_start(&mut self) -> Result<bool, ProtocolError> {
         // Any message will do: a program may ask a service before it answers, and no service responds any more.
-        while !self.is_ready() && self.read_output()?.is_none() {
+        while self.unanswered_init.is_some() && self.read_output()?.is_none() {
             if self.age.wait(&mut self.poll_fds(), Time(0) + limits::START_GRACE) {
                 return Ok(false);
             }
@@ -117,6 +117,10 @@ impl WallClockProgram for WallClockHost {
 }
 
 impl Host for WallClockHost {
+    fn runtime(&self) -> Runtime {
+        Runtime::RealTime
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
         input.write(&mut output.line, self.name, header);
@@ -124,7 +128,7 @@ impl Host for WallClockHost {
         match input {
             StepInput::Init(init) => {
                 self.unanswered_init = Some(init.msg_id);
-                self.pipes.begin_init(Timekeeping::WallClock);
+                self.pipes.begin_init(Runtime::RealTime);
                 let body = init_of_maelstrom(init);
                 write_line(&mut line, FIRST_CLIENT, self.name, |out| out.extend_from_slice(body.as_bytes()));
                 self.give(&line)
@@ -142,20 +146,12 @@ impl Host for WallClockHost {
         }
     }
 
-    fn speaks_node_protocol(&self) -> bool {
-        false
+    fn startup(&self) -> Startup {
+        if self.unanswered_init.is_some() { Startup::Pending } else { Startup::Ready { agreement: self.agreement } }
     }
 
-    fn is_ready(&self) -> bool {
-        self.unanswered_init.is_none()
-    }
-
-    fn agreement(&self) -> Option<Consistency> {
-        self.agreement
-    }
-
-    fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
-        Some(self)
+    fn control(&mut self) -> HostControl<'_> {
+        HostControl::RealTime(self)
     }
 
     fn kill(&mut self) {

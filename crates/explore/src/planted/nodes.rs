@@ -10,7 +10,7 @@ use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
-use splitbrain_sim::cluster::{Host, NodeFiles, NodeStart, ProtocolError, Spawner};
+use splitbrain_sim::cluster::{Host, NodeFiles, NodeStart, ProtocolError, Runtime, Spawner};
 
 /// A bug of one node, which lasts as long as the node runs.
 pub trait NodeBug: Default + 'static {
@@ -80,6 +80,10 @@ struct BuggyNode<B> {
 }
 
 impl<B: NodeBug> Host for BuggyNode<B> {
+    fn runtime(&self) -> Runtime {
+        self.correct.runtime()
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         let changed;
         let input = match input {

@@ -18,8 +18,8 @@ use splitbrain_core::machine::{Packet, Payload};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    ErrorStream, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
-    ReadinessProbe, ReadinessSigns, WallClockProgram,
+    ErrorStream, Host, HostControl, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput,
+    ProtocolError, ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
 };
 use tun_rs::VIRTIO_NET_HDR_LEN;
 
@@ -63,6 +63,10 @@ impl NetworkedHost {
 }
 
 impl NetworkDevice for NetworkedHost {
+    fn readiness_probe(&mut self) -> &mut ReadinessProbe {
+        &mut self.readiness
+    }
+
     fn take_packet(&mut self, packet: &[u8]) {
         // An error is ignored: a device with a full queue drops packets.
         let _ = self.network.device.write(packet);
@@ -157,33 +161,25 @@ impl WallClockProgram for NetworkedHost {
         let device = PollFd::new(self.network.device.as_fd(), PollFlags::POLLIN);
         std::iter::once(device).chain(self.pipes.poll_fds(false)).collect()
     }
-
-    fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
-        Some(self)
-    }
 }
 
 impl Host for NetworkedHost {
+    fn runtime(&self) -> Runtime {
+        Runtime::TunDevice
+    }
+
     /// Does nothing: the node gets packets, and takes no steps.
     fn step(&mut self, _: StepHeader, _: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
         Ok(())
     }
 
-    fn speaks_node_protocol(&self) -> bool {
-        false
+    fn startup(&self) -> Startup {
+        self.readiness.startup()
     }
 
-    fn is_ready(&self) -> bool {
-        self.readiness.is_ready()
-    }
-
-    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
-        Some(&mut self.readiness)
-    }
-
-    fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
-        Some(self)
+    fn control(&mut self) -> HostControl<'_> {
+        HostControl::TunDevice(self)
     }
 
     fn kill(&mut self) {

@@ -4,15 +4,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::ports::{LastPacket, PortChange};
-use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::{ConsoleStatus, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorEvent};
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
-    SteppedNetwork,
+    ExitSlot, Host, HostControl, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
+    Runtime, Startup, SteppedNetwork, SupervisorControl,
 };
 
 use crate::process_host::ProcessHost;
@@ -76,6 +74,14 @@ impl SteppedHost {
 }
 
 impl SteppedNetwork for SteppedHost {
+    fn supervisor(&mut self) -> &mut dyn SupervisorControl {
+        &mut self.host
+    }
+
+    fn readiness_probe(&mut self) -> &mut ReadinessProbe {
+        &mut self.readiness
+    }
+
     fn take_program_end(&mut self) -> Option<ProgramEnd> {
         self.program_end.take()
     }
@@ -103,6 +109,10 @@ impl SteppedNetwork for SteppedHost {
 }
 
 impl Host for SteppedHost {
+    fn runtime(&self) -> Runtime {
+        Runtime::SupervisedSockets
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         let result = self.host.update_ports(std::mem::take(&mut self.foreign_ports));
         let result = result.and_then(|()| self.host.step(header, input, output));
@@ -119,40 +129,12 @@ impl Host for SteppedHost {
         Ok(())
     }
 
-    fn speaks_node_protocol(&self) -> bool {
-        false
+    fn startup(&self) -> Startup {
+        self.readiness.startup()
     }
 
-    fn is_supervised(&self) -> bool {
-        true
-    }
-
-    fn has_program_disk(&self) -> bool {
-        self.host.has_program_disk()
-    }
-
-    fn take_observations(&mut self) -> Vec<Observation> {
-        self.host.take_observations()
-    }
-
-    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
-        self.host.take_disk_calls()
-    }
-
-    fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
-        self.host.order_disk(order)
-    }
-
-    fn is_ready(&self) -> bool {
-        self.readiness.is_ready()
-    }
-
-    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
-        Some(&mut self.readiness)
-    }
-
-    fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
-        Some(self)
+    fn control(&mut self) -> HostControl<'_> {
+        HostControl::SupervisedSockets(self)
     }
 
     fn kill(&mut self) {

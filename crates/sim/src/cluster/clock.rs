@@ -17,7 +17,6 @@ use splitbrain_core::fault::{ClockFault, TrackedFault, UnusedFault};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wording::NoEffect;
 
-use crate::cluster::hosts::Host;
 use crate::cluster::queue::DueTime;
 
 /// The number of parts of a microsecond. Rates are in millionths.
@@ -112,8 +111,6 @@ impl Clock {
 pub struct NodeClock {
     clock: Clock,
     date: NodeDate,
-    /// Whether the node sees `date`, which then takes the jumps.
-    has_date: bool,
     /// The date in the node's last step.
     shown_date: NodeDate,
     /// By how much jumps back have delayed timers, less what later jumps ahead have made up for.
@@ -139,17 +136,6 @@ impl NodeClock {
     #[must_use]
     pub fn date(&self) -> NodeDate {
         self.date
-    }
-
-    /// Returns whether jumps move the date, and not the clock.
-    #[must_use]
-    pub fn has_date(&self) -> bool {
-        self.has_date
-    }
-
-    /// Decides what later jumps move, when the node has started.
-    pub fn follow(&mut self, host: &dyn Host) {
-        self.has_date = host.is_supervised();
     }
 
     /// Returns whether the date has jumped since the node's last step.
@@ -200,12 +186,13 @@ impl NodeClock {
         self.unseen.clear();
     }
 
-    /// Changes the clock. Returns the earlier faults that can no longer have an effect.
-    pub fn set_fault(&mut self, fault: ClockFault, line: usize, master: Time) -> Vec<UnusedFault> {
+    /// Changes the clock, or the date if the node sees one and the fault is a jump. Returns the earlier faults that can
+    /// no longer have an effect.
+    pub fn set_fault(&mut self, fault: ClockFault, has_date: bool, line: usize, master: Time) -> Vec<UnusedFault> {
         let new = TrackedFault::new(line);
         let (before, date_before) = (self.clock.rebased(master), self.date);
         match fault {
-            ClockFault::Jump { offset } if self.has_date => self.date = self.date.after(offset),
+            ClockFault::Jump { offset } if has_date => self.date = self.date.after(offset),
             ClockFault::Jump { .. } | ClockFault::Rate { .. } => self.clock = self.clock.after(fault, master),
         }
         let (old, new_reading) = (before.reading(master), self.clock.reading(master));

@@ -7,7 +7,7 @@
 //! `simulation` is the cluster itself, and `queue.rs` orders the events. The master controls the disk (`disk`) and the
 //! clock (`clock.rs`) of each node, so that it can give them faults. `hosts` has the traits that start nodes, and
 //! runs nodes in memory; splitbrain-process runs them as processes.
-//! `node_spec.rs` says what a node runs. `replay.rs` replays a saved trace or a recording.
+//! `node_spec.rs` says what a node runs, and `runtime.rs` how. `replay.rs` replays a saved trace or a recording.
 //!
 //! Deliberately missing: the commands of scripts, which are in [`experiment`](crate::experiment).
 
@@ -21,16 +21,17 @@ mod protocol_error;
 mod queue;
 mod replay;
 mod run_error;
+mod runtime;
 mod simulation;
 
 pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
-    Interruption, LineCapture, NetworkDevice, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput,
-    ReadinessProbe, ReadinessSigns, Servers, SignalEffect, Spawner, SteppedNetwork, Waits, WallClock, WallClockProgram,
-    fill_in, fill_in_with_network, how_it_died,
+    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostControl, HostedProcess,
+    InMemory, Interruption, LineCapture, NetworkDevice, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
+    ProgramOutput, ReadinessProbe, ReadinessSigns, Servers, SignalEffect, Spawner, Startup, SteppedNetwork,
+    SupervisorControl, Waits, WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
 pub use node_spec::{NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, ServerProgram, WorkingDirectory};
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
@@ -38,6 +39,7 @@ pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
 };
 pub use run_error::{LimitReached, RunError};
+pub use runtime::{Capabilities, Runtime};
 pub use simulation::{
     Assertions, ClusterSettings, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm,
     NodeExit, OperationId, SimulatedCluster, StartConfig, WatchId,

@@ -293,7 +293,9 @@ fn replay_run(
             SavedNodeEvent::DiskOrdered(order) => match (*order, &mut node.host) {
                 (DiskOrder::Begin(setup), _) => node.disk = Some(setup),
                 (order, Some(host)) => {
-                    drop(host.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??);
+                    let supervisor =
+                        host.control().supervisor().ok_or_else(|| unsound("the node has no supervisor"))?;
+                    supervisor.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??;
                 }
                 (_, None) => return Err(unsound("a dead node cannot get an order")),
             },
@@ -429,7 +431,8 @@ impl ReplayedNode {
             StepInput::Input(_) | StepInput::DiskSpace(_) => take_step(host, header, input, &mut self.output),
         };
         let result = with_input(line, take).map_err(unsound)?;
-        let result = if host.as_wall_clock_program().is_some() { Err(ProtocolError::NoVirtualTime) } else { result };
+        let result =
+            if host.runtime().capabilities().virtual_time { result } else { Err(ProtocolError::NoVirtualTime) };
         let is_revision_assumed = self.is_revision_assumed;
         let differs = |then: &[u8], now: &[u8]| {
             let (line, then, now) = (Quoted::new(line.as_bytes()), Quoted::new(then), Quoted::new(now));
@@ -442,7 +445,9 @@ impl ReplayedNode {
                 is_revision_assumed,
             }))
         };
-        drop(host.take_disk_calls());
+        if let Some(supervisor) = host.control().supervisor() {
+            supervisor.take_disk_calls();
+        }
         let is_first = !std::mem::replace(&mut self.has_run, true);
         result.map_err(|error| match error {
             ProtocolError::Died { .. } | ProtocolError::NoVirtualTime if is_first => {
@@ -484,7 +489,7 @@ impl ReplayedNode {
         if let Some(mut host) = self.host.take() {
             host.kill();
             // The trace does not describe the files of programs that do not speak the node protocol.
-            if !host.speaks_node_protocol() {
+            if !host.runtime().capabilities().node_protocol {
                 return Ok(());
             }
         }

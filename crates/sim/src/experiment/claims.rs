@@ -129,8 +129,9 @@ pub fn claim_holds(
 /// Returns the servers that a claim is about: those that it names, or all that can show their state now.
 fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
     let cluster = &experiment.cluster;
-    let is_running =
-        |server: &NodeName| cluster.is_alive(*server) && !cluster.is_paused(*server) && !cluster.is_host(*server);
+    let is_running = |server: &NodeName| {
+        cluster.is_alive(*server) && !cluster.is_paused(*server) && !cluster.capabilities(*server).network
+    };
     named.map_or_else(|| experiment.servers.iter().copied().filter(is_running).collect(), <[_]>::to_vec)
 }
 
@@ -152,7 +153,7 @@ pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> 
 fn can_see_roles(experiment: &Experiment) -> bool {
     let mut servers = experiment.servers.iter();
     experiment.settings.leader_command.is_some()
-        || servers.all(|server| experiment.cluster.speaks_node_protocol(*server))
+        || !servers.any(|server| experiment.cluster.runs_foreign_program(*server))
         || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
 }
 

@@ -29,7 +29,7 @@ pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
 fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
     let cluster = &experiment.cluster;
     let mut files = BTreeSet::new();
-    for server in experiment.servers.iter().filter(|server| !cluster.is_supervised(**server)) {
+    for server in experiment.servers.iter().filter(|server| !cluster.capabilities(**server).supervisor) {
         if let Some(spec) = cluster.spec_of(*server) {
             files.extend(&spec.words);
         }

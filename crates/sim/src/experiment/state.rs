@@ -230,7 +230,7 @@ impl Experiment {
     fn start_with(&mut self, node: NodeName, program: &ServerProgram) -> Result<(), RunError> {
         let largest_delay = self.settings.largest_delay();
         let mut timeouts = Timeouts::for_delay(largest_delay);
-        if !node.is_server() && self.servers.iter().any(|server| !self.cluster.speaks_node_protocol(*server)) {
+        if !node.is_server() && self.servers.iter().any(|server| self.cluster.runs_foreign_program(*server)) {
             // A program for Maelstrom executes a repeated request twice, so its clients must not retry within the limit
             // of an operation. Under consensus they retry after a fifth of it all the same, so that a client of a dead
             // server reaches another one in time.
@@ -257,7 +257,7 @@ impl Experiment {
 
     /// Warns once if the script has set the date, and a server that has just started does not see it.
     fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
-        let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.is_supervised(node);
+        let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.capabilities(node).supervisor;
         let Some(line) = self.settings.date_line.take_if(|_| is_ignored) else { return Ok(()) };
         self.warn_at(line, &RunWarning::DateIgnored(node), "")
     }

@@ -16,6 +16,7 @@ use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Host, LineCapture, NodeStart, Spawner};
 use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
+use crate::cluster::runtime::Runtime;
 
 /// Starts nodes in the master's memory.
 #[derive(Clone, Copy, Debug, Default)]
@@ -69,6 +70,10 @@ impl MemoryHost {
 }
 
 impl Host for MemoryHost {
+    fn runtime(&self) -> Runtime {
+        Runtime::InMemory
+    }
+
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
         let result = self.node.step(header.now, input, output);

@@ -1,7 +1,8 @@
 //! Hosts: nodes as the cluster sees them.
 //!
 //! A [`Spawner`] starts a node and returns its [`Host`]. `memory.rs` keeps a built-in node in the master's memory. The
-//! hosts of processes are in splitbrain-process. `networked` has what the cluster knows of a program with a network.
+//! hosts of processes are in splitbrain-process. `networked` has what the cluster knows of a program with a network,
+//! and `control.rs` the operations that only some runtimes have.
 //!
 //! `interruption.rs` stops a run early, `cancellation.rs` stops one command of the prompt, and `waits.rs` tells the user
 //! what takes long.
@@ -9,6 +10,7 @@
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
 mod cancellation;
+mod control;
 mod interruption;
 mod memory;
 mod networked;
@@ -17,13 +19,16 @@ mod waits;
 mod wall_clock;
 
 pub use cancellation::Cancellation;
+pub use control::{
+    DiskAnswer, HostControl, NetworkDevice, ProgramOutput, SteppedNetwork, SupervisorControl, WallClockProgram,
+};
 pub use interruption::{Interruption, SignalEffect};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, ExitSlot, NetworkDevice, NodeCommand, Ports, ProgramEnd, ReadinessProbe,
-    ReadinessSigns, SteppedNetwork, how_it_died,
+    CommandResult, ErrorStream, ExitSlot, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup,
+    how_it_died,
 };
 pub use placeholders::{Servers, fill_in_with_network};
 pub use splitbrain_core::base::placeholders::fill_in;
@@ -33,23 +38,25 @@ pub use wall_clock::WallClock;
 use std::any::Any;
 use std::path::Path;
 
-use nix::poll::PollFd;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
-use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder, DiskSetup};
-use splitbrain_core::wire::supervisor::Observation;
-use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
-use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::node::{StepInput, StepOutput};
 
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::{ProtocolError, Transport};
+use crate::cluster::runtime::Runtime;
 
 /// A node from its start to its end. `kill`, `close` and `wait` do nothing by default, because a node in memory ends
 /// when it is dropped.
 pub trait Host {
+    /// Returns how the node runs. Its first step may change that.
+    fn runtime(&self) -> Runtime;
+
     /// Runs one step: gives the node an input, and collects everything that it outputs until it is done. Use
     /// `take_step`, which also runs the first one.
     ///
@@ -85,63 +92,14 @@ pub trait Host {
         None
     }
 
-    /// Returns whether the node speaks the node protocol itself. Programs for Maelstrom do not: they do not report
-    /// their files, and carry out a request again that comes again.
-    fn speaks_node_protocol(&self) -> bool {
-        true
+    /// Returns whether the node is ready, and what it has said in `init_ok`.
+    fn startup(&self) -> Startup {
+        Startup::Ready { agreement: None }
     }
 
-    /// Returns whether the node runs under the supervisor, where it has a date beside its monotonic clock.
-    fn is_supervised(&self) -> bool {
-        false
-    }
-
-    /// Returns the observations that a supervisor has reported since the last call.
-    fn take_observations(&mut self) -> Vec<Observation> {
-        Vec::new()
-    }
-
-    /// Returns whether a supervisor simulates the node's disk.
-    fn has_program_disk(&self) -> bool {
-        false
-    }
-
-    /// Returns the disk calls that such a supervisor has reported since the last call.
-    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
-        Vec::new()
-    }
-
-    /// Gives such a supervisor an order, between two steps. The inner error is a failure of the host's files.
-    ///
-    /// # Errors
-    /// The node broke the protocol, or died.
-    fn order_disk(&mut self, _order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
-        Ok(Ok(DiskAnswer::default()))
-    }
-
-    /// Returns whether the node has answered `init`, or met its readiness conditions.
-    fn is_ready(&self) -> bool {
-        true
-    }
-
-    /// Returns how the servers with this program agree, if the program has said so in `init_ok`.
-    fn agreement(&self) -> Option<Consistency> {
-        None
-    }
-
-    /// Returns the program if it runs in real time. Other nodes only work in steps.
-    fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
-        None
-    }
-
-    /// Returns the readiness probe of a node with its own network, in virtual or in real time. No other node has one.
-    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
-        None
-    }
-
-    /// Returns the node if it has its own network in virtual time.
-    fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
-        None
+    /// Returns the operations that only its runtime has.
+    fn control(&mut self) -> HostControl<'_> {
+        HostControl::StepsOnly
     }
 
     /// Ends the node at once. It is dead when this returns.
@@ -172,24 +130,6 @@ pub trait Host {
     fn last_stderr_lines(&self) -> Vec<String> {
         self.process().map(|process| process.last_log_lines(0)).unwrap_or_default()
     }
-
-    /// Returns why the node refused a message of `from`, if the last line of its log says so. Clients exit after a message that
-    /// they cannot read, and the fault is the sender's.
-    fn refused_message(&self, from: NodeName) -> Option<String> {
-        let last = self.last_stderr_lines().pop()?;
-        last.strip_prefix(&refusal_of_message(from)).map(str::to_owned)
-    }
-}
-
-/// What a power loss has done to the files of a supervised program.
-#[derive(Debug, Default)]
-pub struct DiskAnswer {
-    /// The changes that were undone.
-    pub losses: Vec<DiskLoss>,
-    /// Whether anything was unsynced. After a torn crash, all of it may have survived.
-    pub had_unsynced_changes: bool,
-    /// What it could not test.
-    pub gaps: Vec<Gap>,
 }
 
 /// The process of a node, as the cluster sees it.
@@ -233,57 +173,6 @@ pub fn take_step(
         *host = successor;
     }
     result
-}
-
-/// A program that runs in real time: it works whenever it wants to, and the master reads its output when there is
-/// some.
-pub trait WallClockProgram: Host {
-    /// Reads the next output of the program, if there is one.
-    ///
-    /// # Errors
-    /// The program broke the protocol, or died.
-    fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError>;
-
-    /// Returns the file descriptors that are ready when the program has output, or can take more input that
-    /// waits for it.
-    fn poll_fds(&self) -> Vec<PollFd<'_>>;
-
-    /// Returns the program if it has its own network.
-    fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
-        None
-    }
-
-    /// Polls a program that has not answered `init` for a listening socket, every [`LISTENER_POLL`].
-    ///
-    /// [`LISTENER_POLL`]: splitbrain_core::base::limits::LISTENER_POLL
-    ///
-    /// # Errors
-    /// The program listens instead of reading `init`.
-    fn poll_listener(&mut self) -> Result<(), ProtocolError> {
-        Ok(())
-    }
-
-    /// Waits at the end of a run until the program has shown that it could start, at most until [`START_GRACE`] after its
-    /// start. Returns whether it has. The output that shows it is no part of the run.
-    ///
-    /// [`START_GRACE`]: splitbrain_core::base::limits::START_GRACE
-    ///
-    /// # Errors
-    /// The program broke the protocol, or died.
-    fn confirm_start(&mut self) -> Result<bool, ProtocolError> {
-        Ok(true)
-    }
-}
-
-/// An output of a program that runs in real time.
-#[derive(Debug)]
-pub enum ProgramOutput {
-    /// The answer to `init`.
-    InitOk,
-    /// A message or a packet.
-    Message(NodeOutput),
-    /// The end of a program whose machine lives on.
-    Ended(ProgramEnd),
 }
 
 /// Starts nodes.

@@ -87,7 +87,7 @@ impl SimulatedCluster {
             if inputs.given >= node.inputs_ahead {
                 // If the node crashes in the step of one input, it must not have the next. Programs that run by the
                 // wall clock cannot take inputs early, and do not see the node's clock, which is read below.
-                if inputs.given > 0 && node.pending_crash.is_some() || node.as_wall_clock_program().is_some() {
+                if inputs.given > 0 && node.pending_crash.is_some() || !node.capabilities().virtual_time {
                     continue;
                 }
                 // An order for its disk may have to come before the input.

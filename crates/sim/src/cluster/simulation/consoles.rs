@@ -10,6 +10,7 @@ use splitbrain_core::trace::{Event, NodeEvent};
 
 use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
 use crate::cluster::run_error::RunError;
+use crate::cluster::runtime::Runtime;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 /// The state of the wait for the responses of programs.
@@ -43,7 +44,8 @@ impl SimulatedCluster {
     /// # Errors
     /// If the node broke the protocol, or its log cannot be read.
     pub fn type_line(&mut self, name: NodeName, text: &str) -> Result<bool, RunError> {
-        if self.node(name).as_stepped_network().is_none() || self.node(name).console.is_none() {
+        let node = self.node(name);
+        if node.runtime != Runtime::SupervisedSockets || node.console.is_none() {
             return Ok(false);
         }
         let now = self.now;
@@ -101,7 +103,7 @@ impl SimulatedCluster {
         let kind = spec.map(|spec| spec.options.console);
         let node = self.node(name);
         let log = node.host.as_mut().and_then(|host| {
-            let start = host.readiness_probe()?.log_start;
+            let start = host.control().readiness_probe()?.log_start;
             Some((host.process()?.log().to_owned(), start))
         });
         node.console = kind.zip(log).map(|(kind, log)| NodeConsole::new(kind, log, now));
@@ -114,7 +116,7 @@ impl SimulatedCluster {
     pub(super) fn follow_console(&mut self, name: NodeName) -> Result<(), RunError> {
         let now = self.now;
         let node = self.node(name);
-        let status = node.as_stepped_network().map(|network| network.console_status());
+        let status = node.control().sockets().map(|network| network.console_status());
         let Some((console, status)) = node.console.as_mut().zip(status) else { return Ok(()) };
         console.set_status(status, now);
         if console.kind == ConsoleKind::Terminal || console.awaited.is_some() {

@@ -31,19 +31,13 @@ impl SimulatedCluster {
         self.start_date = date;
     }
 
-    /// Returns whether a node runs under the supervisor, or did so before it died.
-    #[must_use]
-    pub fn is_supervised(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.clock.has_date())
-    }
-
     /// Returns the first live node under the supervisor whose log says that a certificate is not valid at its date.
     /// This is slow, because it reads the logs.
     #[must_use]
     pub fn node_with_certificate_error(&self) -> Option<NodeName> {
         self.nodes.keys().find(|name| {
-            let process = self.host(*name).filter(|host| host.is_supervised()).and_then(|host| host.process());
-            process.is_some_and(|process| file_has_validity_error(process.log()))
+            self.capabilities(*name).supervisor
+                && self.process(*name).is_some_and(|process| file_has_validity_error(process.log()))
         })
     }
 

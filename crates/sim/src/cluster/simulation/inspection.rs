@@ -6,7 +6,6 @@ use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
 
 use crate::cluster::hosts::Host;
-use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
@@ -51,7 +50,7 @@ impl SimulatedCluster {
     /// # Errors
     /// If the node broke the protocol, or died.
     pub fn summarize(&mut self, name: NodeName, part: Part) -> Result<Option<PartSummary>, RunError> {
-        if !matches!(self.node(name).program, Some(ServerProgram::Protocol(_))) {
+        if self.node(name).program.spec().is_some() {
             return Ok(None);
         }
         self.numbers.question += 1;

@@ -15,11 +15,12 @@ use splitbrain_protocols::replicated::ReportedStatus;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
 use crate::cluster::hosts::{
-    Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe,
+    Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe, Startup,
 };
 use crate::cluster::node_spec::{NodeSpec, ServerProgram};
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::run_error::RunError;
+use crate::cluster::runtime::{Capabilities, Runtime};
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode, unused_pause};
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
@@ -64,7 +65,7 @@ impl SimulatedCluster {
     /// conditions.
     #[must_use]
     pub fn unready_nodes(&self) -> Vec<NodeName> {
-        let is_ready = |node: &SimulatedNode| node.host.as_ref().is_none_or(|host| host.is_ready());
+        let is_ready = |node: &SimulatedNode| node.host.as_ref().is_none_or(|host| host.startup() != Startup::Pending);
         self.nodes.iter().filter(|(_, node)| !is_ready(node)).map(|(name, _)| name).collect()
     }
 
@@ -76,40 +77,42 @@ impl SimulatedCluster {
     /// Returns the last lines that a program with a network of its own has written to its log since it was started.
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {
-        let Some(host) = &mut self.node(name).host else { return Vec::new() };
-        let start = host.readiness_probe().map(|probe| probe.log_start);
-        host.process().zip(start).map(|(process, start)| process.last_log_lines(start)).unwrap_or_default()
+        let node = self.node(name);
+        let start = node.control().readiness_probe().map(|probe| probe.log_start);
+        node.process().zip(start).map(|(process, start)| process.last_log_lines(start)).unwrap_or_default()
     }
 
     /// Returns how the servers agree, if a live one has said so in `init_ok`.
     #[must_use]
     pub fn agreement(&self) -> Option<Consistency> {
-        self.nodes.values().find_map(|node| node.host.as_ref()?.agreement())
+        self.nodes.values().find_map(|node| match node.host.as_ref()?.startup() {
+            Startup::Ready { agreement } => agreement,
+            Startup::Pending => None,
+        })
     }
 
-    /// Returns whether a server speaks the node protocol itself. Other servers do not report their files, so nobody
-    /// knows what a loss of power would leave of them.
+    /// Returns what a node supports, or did before it died. A node that has never started counts as built in.
     #[must_use]
-    pub fn speaks_node_protocol(&self, name: NodeName) -> bool {
-        self.host(name).is_none_or(|host| host.speaks_node_protocol())
+    pub fn capabilities(&self, name: NodeName) -> Capabilities {
+        self.nodes.get(name).map_or(Runtime::InMemory, |node| node.runtime).capabilities()
+    }
+
+    /// Returns whether a node is alive, and does not speak the node protocol.
+    #[must_use]
+    pub fn runs_foreign_program(&self, name: NodeName) -> bool {
+        self.is_alive(name) && !self.capabilities(name).node_protocol
     }
 
     /// Returns whether a server reports its writes or a supervisor sees them, or that was so before it died.
     #[must_use]
     pub fn can_lose_power(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_none_or(|node| node.reports_writes) || self.has_program_disk(name)
-    }
-
-    /// Returns whether a node reads the clock of the host, or did so before it died.
-    #[must_use]
-    pub fn reads_host_clock(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.reads_host_clock)
+        self.capabilities(name).node_protocol || self.has_program_disk(name)
     }
 
     /// Returns the program of a node's last start, or `None` if the node was never started.
     #[must_use]
     pub fn program_of(&self, name: NodeName) -> Option<&ServerProgram> {
-        self.nodes.get(name).and_then(|node| node.program.as_ref())
+        self.nodes.get(name).map(|node| &node.program)
     }
 
     /// Returns the `run` line under which a node has last started, if there is one.
@@ -127,58 +130,11 @@ impl SimulatedCluster {
     /// # Panics
     /// If the node is alive, and its program has not ended.
     pub fn start(&mut self, name: NodeName, program: &ServerProgram, config: &StartConfig) -> Result<(), RunError> {
-        let lines = if self.trace.wants_lines() { LineCapture::Wanted } else { LineCapture::Unwanted };
         if self.nodes.get(name).is_some_and(|node| node.is_alive() && node.program_has_ended) {
             self.end_node(name, Death::Ended, None)?;
         }
-        let mut node = match self.nodes.remove(name) {
-            Some(node) => {
-                let incarnation = node.incarnation.next().expect("fewer starts than events in a run");
-                let (program_has_ended, end_is_expected) = (false, false);
-                SimulatedNode {
-                    incarnation,
-                    steps: 0,
-                    inputs_ahead: 0,
-                    program_has_ended,
-                    end_is_expected,
-                    stop_signal: None,
-                    ..node
-                }
-            }
-            None => {
-                let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
-                SimulatedNode::new(disk, self.initial_date())
-            }
-        };
-        assert!(!node.is_alive(), "{name} is alive");
         self.members.extend(&config.members);
-        let (now, date) = (node.clock.reading(self.now), node.clock.date());
-        let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
-        let model = match program.spec() {
-            Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
-            Some(_) | None => None,
-        };
-        let disk = model.map(|model| node.disk.setup_for(model, config.may_fail_reads, self.crash_call(name, &node)));
-        let host = self.spawner.spawn(NodeStart {
-            name,
-            program,
-            files: node.disk.files(),
-            lines,
-            beginning,
-            disk: disk.as_ref(),
-        });
-        node.host = Some(host.map_err(|error| self.start_failure(error))?);
-        if model != disk.as_ref().map(|setup| setup.model) {
-            let message = format!(
-                "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
-            );
-            self.unreported_gaps.push(Gap::warning(GapKind::NoEffect, message));
-        }
-        node.disk.note_setup(disk);
-        node.program = Some(program.clone());
-        let incarnation = node.incarnation;
-        node.known_disk_space = node.disk.room();
-        self.nodes.insert(name, node);
+        let incarnation = self.spawn(name, program, config)?;
         if program.is_on_localhost() {
             self.ports.join(name);
         }
@@ -186,39 +142,70 @@ impl SimulatedCluster {
         if name.is_server() && program.piped().is_some() {
             self.conduct.watch(name);
         }
-        // Revisions differ only under consensus, and a user's program must not see them.
-        let has_revisions = name.is_server()
-            && matches!(program, ServerProgram::Protocol(protocol) if protocol.consistency == Consistency::Consensus);
-        self.depends_on_revision |= has_revisions;
-        let (threads, program) = (program.threads_of(name), program.as_run_by(name.kind));
-        self.record(Event::Node(name, NodeEvent::Started { incarnation, program }))?;
-        threads.iter().try_for_each(|plan| self.record(Event::Node(name, NodeEvent::ThreadsPlanned(plan))))?;
+        self.record(Event::Node(name, NodeEvent::Started { incarnation, program: program.as_run_by(name.kind) }))?;
+        if let Some(plan) = program.threads_of(name) {
+            self.record(Event::Node(name, NodeEvent::ThreadsPlanned(&plan)))?;
+        }
         self.numbers.control += 1;
         let mut init = self.init(name, incarnation, config);
-        if has_revisions {
+        // Revisions differ only under consensus, and a user's program must not see them.
+        if name.is_server() && program.spec().is_none() && program.consistency() == Consistency::Consensus {
+            self.depends_on_revision = true;
             init.protocol_options.revision = self.revision;
         }
         let result = self.step(name, StepInput::Init(&init));
         // Large servers with sockets log many exceptions that they handle.
         let is_watched = self.conduct.watches(name) || self.has_terminal(name);
-        if let Some(log) =
-            self.host(name).filter(|_| is_watched).and_then(|host| Some(host.process()?.log().to_owned()))
-        {
-            self.conduct.note_log(name, log);
+        if is_watched && let Some(process) = self.process(name) {
+            self.conduct.note_log(name, process.log().to_owned());
         }
-        let node = self.node(name);
-        let reported = node.reports_writes && node.disk.program.setup.is_none();
-        node.reports_writes = node.host.as_ref().map_or(reported, |host| host.speaks_node_protocol());
-        node.reads_host_clock = node.as_wall_clock_program().is_some();
-        // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
-        // the whole run over.
-        if node.reads_host_clock {
+        // The first program that cannot run in virtual time switches the whole run to real time.
+        if self.is_alive(name) && !self.capabilities(name).virtual_time {
             if self.wall_clock.is_none() {
                 self.trace.measure(self.now, Measure::WallClock);
             }
             self.wall_clock.get_or_insert_with(|| WallClockRun::from(self.now)).note_start();
         }
         result
+    }
+
+    /// Gives a new or dead node a host that waits for `init`, and returns its incarnation.
+    fn spawn(
+        &mut self,
+        name: NodeName,
+        program: &ServerProgram,
+        config: &StartConfig,
+    ) -> Result<Incarnation, RunError> {
+        let mut node = if let Some(mut node) = self.nodes.remove(name) {
+            assert!(!node.is_alive(), "{name} is alive");
+            node.begin_next_incarnation(program.clone());
+            node
+        } else {
+            let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
+            SimulatedNode::new(program.clone(), disk, self.initial_date())
+        };
+        let lines = if self.trace.wants_lines() { LineCapture::Wanted } else { LineCapture::Unwanted };
+        let (now, date) = (node.clock.reading(self.now), node.clock.date());
+        let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
+        let model = match program.spec() {
+            Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
+            Some(_) | None => None,
+        };
+        let disk = model.map(|model| node.disk.setup_for(model, config.may_fail_reads, self.crash_call(name, &node)));
+        let start = NodeStart { name, program, files: node.disk.files(), lines, beginning, disk: disk.as_ref() };
+        let host = self.spawner.spawn(start).map_err(|error| self.start_failure(error))?;
+        if model != disk.as_ref().map(|setup| setup.model) {
+            let message = format!(
+                "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
+            );
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEffect, message));
+        }
+        node.runtime = host.runtime();
+        node.host = Some(host);
+        node.disk.note_setup(disk);
+        node.known_disk_space = node.disk.room();
+        self.nodes.insert(name, node);
+        Ok(beginning.incarnation)
     }
 
     /// Returns the beginning of a node whose clock is correct.
@@ -239,12 +226,6 @@ impl SimulatedCluster {
         self.spawner.fill_in(word, server)
     }
 
-    /// Returns whether a live node has a network of its own, in which commands can run.
-    pub fn has_network(&mut self, name: NodeName) -> bool {
-        let node = self.node(name);
-        node.as_networked().is_some() || node.as_stepped_network().is_some()
-    }
-
     /// Starts a command in the network of a live node. Returns `None` if the node has no network of its own.
     ///
     /// # Errors
@@ -257,7 +238,7 @@ impl SimulatedCluster {
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
         let number = self.numbers.control + 1;
-        if let Some(command) = self.node(name).as_stepped_network().map(|network| network.expect_command(number)) {
+        if let Some(command) = self.node(name).control().sockets().map(|network| network.expect_command(number)) {
             self.numbers.control = number;
             let errors_apart = errors == ErrorStream::Apart;
             let order = json!({"type": "execute", "number": number, "words": words, "errors_apart": errors_apart});
@@ -265,7 +246,7 @@ impl SimulatedCluster {
             return Ok(Some(command));
         }
         self.guess_signal_of_command(name, words);
-        let program = self.node(name).as_networked();
+        let program = self.node(name).control().device();
         Ok(program.map(|program| program.start_command(words, errors)).transpose()?)
     }
 
@@ -288,7 +269,7 @@ impl SimulatedCluster {
     /// If the output cannot be read.
     pub fn result_of_command(&mut self, name: NodeName, command: NodeCommand) -> Result<CommandResult, RunError> {
         let (result, late_output) = command.result()?;
-        if let (Some(output), Some(program)) = (late_output, self.node(name).as_networked()) {
+        if let (Some(output), Some(program)) = (late_output, self.node(name).control().device()) {
             program.keep_late_output(output);
         }
         Ok(result)
@@ -303,7 +284,7 @@ impl SimulatedCluster {
     /// Returns the last lines of a live node's standard error.
     #[must_use]
     pub fn last_log_lines(&mut self, name: NodeName) -> Vec<String> {
-        if let Some(program) = self.node(name).as_networked() {
+        if let Some(program) = self.node(name).control().device() {
             program.log_late_output();
         }
         self.host(name).map(|host| host.last_stderr_lines()).unwrap_or_default()
@@ -398,17 +379,17 @@ impl SimulatedCluster {
         let now = self.now;
         let last_packets = self.close_sockets(name, death)?;
         // Unreported files are removed after any death.
-        if death == Death::Crashed || self.speaks_node_protocol(name) {
+        if death == Death::Crashed || self.capabilities(name).node_protocol {
             self.spawner.save_user_files(name);
         }
-        let of_program = self.has_program_disk(name).then(|| self.end_program_disk(name, death)).transpose()?;
+        let of_program =
+            if self.has_program_disk(name) { self.end_program_disk(name, death)? } else { DiskAfterCrash::default() };
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive die");
         host.kill();
         node.last_death = Some((death, now));
         let unsent = node.disk.drop_delayed();
-        let left =
-            if host.speaks_node_protocol() { node.disk.survive(death) } else { Ok(of_program.unwrap_or_default()) };
+        let left = if node.capabilities().node_protocol { node.disk.survive(death) } else { Ok(of_program) };
         let DiskAfterCrash { losses, undone, files, unreported_writes, unused_fault } = match left {
             Ok(left) => left,
             Err(error) => return Err(self.disk_failure(name, error)),
@@ -459,7 +440,7 @@ impl SimulatedCluster {
     pub fn confirm_starts(&mut self) -> Result<Vec<NodeName>, RunError> {
         let mut silent = Vec::new();
         for name in self.unready_nodes() {
-            let confirmed = self.node(name).as_wall_clock_program().map_or(Ok(true), |program| program.confirm_start());
+            let confirmed = self.node(name).control().real_time().map_or(Ok(true), |program| program.confirm_start());
             if !confirmed.map_err(|error| self.node_failure(name, error))? {
                 silent.push(name);
             }
@@ -475,7 +456,7 @@ impl SimulatedCluster {
         self.measure_leader();
         let counts = self.message_counts_without_heartbeats();
         self.record(Event::End { counts })?;
-        for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive() && node.reports_writes) {
+        for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive() && node.capabilities().node_protocol) {
             node.disk.check_lengths().map_err(|error| self.disk_failure(name, error))?;
         }
         // All nodes are asked to exit before the first is waited for, so that they exit at the same time.

@@ -5,13 +5,12 @@ use splitbrain_core::base::NodeName;
 use crate::cluster::hosts::HostedProcess;
 use crate::cluster::protocol_error::{ProtocolError, Transport};
 use crate::cluster::run_error::RunError;
-use crate::cluster::simulation::node::SimulatedNode;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
     /// Returns the socket on which a node listens that has not answered `init`.
     fn listener(&self, name: NodeName) -> Option<Transport> {
-        self.host(name)?.process()?.listener()
+        self.process(name)?.listener()
     }
 
     /// Adds to the error of a node that it listens on a socket, if it does and has not answered `init`.
@@ -19,12 +18,12 @@ impl SimulatedCluster {
         if let Some(transport) = self.listener(name) {
             return ProtocolError::WithListener { error: Box::new(error), transport };
         }
-        let is_starting = self.host(name).and_then(|host| host.process()).is_some_and(HostedProcess::owes_init_ok);
+        let is_starting = self.process(name).is_some_and(HostedProcess::owes_init_ok);
         let died_at_start = is_starting && matches!(error, ProtocolError::Died { .. });
-        match died_at_start.then(|| self.rival_of(name)).flatten() {
-            Some((other, transport)) => ProtocolError::WithOtherListener { error: Box::new(error), other, transport },
-            None => error,
+        if died_at_start && let Some((other, transport)) = self.rival_of(name) {
+            return ProtocolError::WithOtherListener { error: Box::new(error), other, transport };
         }
+        error
     }
 
     /// Returns a node that may have taken the port of this one: it runs the same command, and listens without having
@@ -50,7 +49,7 @@ impl SimulatedCluster {
     /// A program listens instead of reading `init`.
     pub fn poll_listeners(&mut self) -> Result<(), RunError> {
         for name in self.unready_nodes() {
-            let program = self.nodes.get_mut(name).and_then(SimulatedNode::as_wall_clock_program);
+            let program = self.node(name).control().real_time();
             let polled = program.map_or(Ok(()), |program| program.poll_listener());
             polled.map_err(|error| self.node_failure(name, error))?;
         }

@@ -182,7 +182,7 @@ impl SimulatedCluster {
         if let Payload::Packet(packet) = payload {
             self.count_step()?;
             self.note_packet(&message, PacketFate::Arrived)?;
-            self.node(to).as_networked().into_iter().for_each(|program| program.take_packet(&packet.bytes));
+            self.node(to).control().device().into_iter().for_each(|program| program.take_packet(&packet.bytes));
             return Ok(());
         }
         // The recipient sees the node in whose name the message was sent, which may be another one than the sender.

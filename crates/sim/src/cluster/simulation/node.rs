@@ -17,9 +17,10 @@ use crate::cluster::clock::NodeClock;
 use crate::cluster::console::NodeConsole;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
-use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, SteppedNetwork, WallClockProgram};
+use crate::cluster::hosts::{Host, HostControl, HostedProcess, ReadinessProbe};
 use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::queue::EventKey;
+use crate::cluster::runtime::{Capabilities, Runtime};
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 pub(super) struct SimulatedNode {
@@ -27,11 +28,9 @@ pub(super) struct SimulatedNode {
     /// `None` while the node is dead.
     pub host: Option<Box<dyn Host>>,
     /// The program of the last start.
-    pub program: Option<ServerProgram>,
-    /// Whether that program reports its writes, and whether it reads the clock of the host. Both outlive the process,
-    /// because faults can be set for a dead node.
-    pub reports_writes: bool,
-    pub reads_host_clock: bool,
+    pub program: ServerProgram,
+    /// How that program runs. It outlives the process, because faults can be set for a dead node.
+    pub runtime: Runtime,
     /// The number of steps that this incarnation has taken.
     pub steps: u64,
     /// The number of inputs that the node has early: those of steps that were not carried out yet. See `ahead.rs`.
@@ -98,13 +97,12 @@ pub struct DiskExit {
 
 impl SimulatedNode {
     /// Creates a node that was never started.
-    pub fn new(disk: NodeDisk, date: NodeDate) -> Self {
+    pub fn new(program: ServerProgram, disk: NodeDisk, date: NodeDate) -> Self {
         Self {
             incarnation: Incarnation(0),
             host: None,
-            program: None,
-            reports_writes: true,
-            reads_host_clock: false,
+            program,
+            runtime: Runtime::InMemory,
             steps: 0,
             inputs_ahead: 0,
             timers: BTreeMap::new(),
@@ -123,6 +121,17 @@ impl SimulatedNode {
         }
     }
 
+    /// Resets what belongs to one incarnation, before a restart.
+    pub fn begin_next_incarnation(&mut self, program: ServerProgram) {
+        self.incarnation = self.incarnation.next().expect("fewer starts than events in a run");
+        self.program = program;
+        self.steps = 0;
+        self.inputs_ahead = 0;
+        self.program_has_ended = false;
+        self.end_is_expected = false;
+        self.stop_signal = None;
+    }
+
     pub fn is_alive(&self) -> bool {
         self.host.is_some()
     }
@@ -132,24 +141,23 @@ impl SimulatedNode {
         self.is_alive() && !self.program_has_ended
     }
 
-    /// Returns the program if it is alive and runs by the wall clock.
-    pub fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
-        self.host.as_mut().and_then(|host| host.as_wall_clock_program())
+    /// Returns what the runtime of the last start supports.
+    pub fn capabilities(&self) -> Capabilities {
+        self.runtime.capabilities()
     }
 
-    /// Returns the program if it is alive and has its own network in real time.
-    pub fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
-        self.as_wall_clock_program().and_then(|program| program.as_networked())
+    /// Returns the operations of the runtime. A dead node has none.
+    pub fn control(&mut self) -> HostControl<'_> {
+        self.host.as_mut().map_or(HostControl::StepsOnly, |host| host.control())
     }
 
-    /// Returns the program if it is alive and has its own network in virtual time.
-    pub fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
-        self.host.as_mut()?.as_stepped_network()
+    pub fn process(&self) -> Option<&dyn HostedProcess> {
+        self.host.as_ref()?.process()
     }
 
     /// Returns the readiness probe, if the program has conditions that are not met yet.
     pub fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
-        self.host.as_mut()?.readiness_probe().filter(|probe| !probe.is_ready())
+        self.control().readiness_probe().filter(|probe| !probe.is_ready())
     }
 
     /// Returns whether the node is dead, or may die in its next step.

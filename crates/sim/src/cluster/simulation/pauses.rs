@@ -12,7 +12,6 @@ use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::disk::{DISK, DiskSpace};
 use splitbrain_core::wire::envelope::{CLOCK, MASTER};
 
-use crate::cluster::hosts::HostedProcess;
 use crate::cluster::queue::{DeferredControl, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::simulation::node::unused_pause;
@@ -35,10 +34,11 @@ impl SimulatedCluster {
     pub fn pause(&mut self, name: NodeName, line: usize) -> Result<(), RunError> {
         let node = self.node(name);
         assert!(node.runs(), "{name} does not run");
-        let program = node.as_wall_clock_program();
         // A program that runs by the wall clock may work without an input, so a pause always has an effect on it.
-        let has_effect = program.is_some();
-        program.and_then(|program| program.process()).into_iter().for_each(HostedProcess::pause);
+        let has_effect = !node.capabilities().virtual_time;
+        if has_effect && let Some(process) = node.process() {
+            process.pause();
+        }
         node.pause = Some(TrackedFault { has_effect, ..TrackedFault::new(line) });
         self.record(Event::Node(name, NodeEvent::Paused))
     }
@@ -52,8 +52,11 @@ impl SimulatedCluster {
     /// If the node is not paused.
     pub fn resume(&mut self, name: NodeName) -> Result<Option<UnusedFault>, RunError> {
         let pause = self.node(name).pause.take().expect("only paused nodes are resumed");
-        let program = self.node(name).as_wall_clock_program();
-        program.and_then(|program| program.process()).into_iter().for_each(HostedProcess::resume);
+        if !self.capabilities(name).virtual_time
+            && let Some(process) = self.process(name)
+        {
+            process.resume();
+        }
         let timers = self.queue.resume(name, self.now);
         self.node(name).timers.extend(timers);
         self.announce_date_jump(name);

@@ -65,7 +65,7 @@ impl SimulatedCluster {
             .filter(|crash| crash.server == name)
             .for_each(|crash| crash.keeps_server_down = false);
         let node = self.node(name);
-        if !node.host.as_ref().is_some_and(|host| host.has_program_disk()) {
+        if !node.capabilities().supervisor {
             node.disk.note_setup(None);
         }
         let Some(setup) = node.disk.program.setup.clone() else { return Ok(()) };
@@ -87,14 +87,16 @@ impl SimulatedCluster {
 
     fn order_disk(&mut self, name: NodeName, order: &DiskOrder) -> Result<DiskAnswer, RunError> {
         self.record(Event::Node(name, NodeEvent::DiskOrdered(order)))?;
-        let answer = self.node(name).host.as_mut().expect("only live nodes get orders").order_disk(order);
+        let answer =
+            self.node(name).control().supervisor().expect("a live node with this disk has one").order_disk(order);
         let answer = answer.map_err(|error| self.node_failure(name, error))?;
         answer.map_err(RunError::from)
     }
 
     /// Records the disk calls of the last step. Returns whether the power has failed in it.
     pub(super) fn note_disk_calls(&mut self, name: NodeName) -> Result<bool, RunError> {
-        let calls = self.node(name).host.as_mut().map(|host| host.take_disk_calls()).unwrap_or_default();
+        let Some(supervisor) = self.node(name).control().supervisor() else { return Ok(false) };
+        let calls = supervisor.take_disk_calls();
         for call in &calls {
             self.record(Event::Node(name, NodeEvent::DiskCall(call)))?;
             let node = self.node(name);

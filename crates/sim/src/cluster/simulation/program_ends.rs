@@ -13,6 +13,7 @@ use splitbrain_protocols::replicated::ReportedStatus;
 use crate::cluster::disk::NodeState;
 use crate::cluster::hosts::{ProgramEnd, ReadinessSigns};
 use crate::cluster::run_error::RunError;
+use crate::cluster::runtime::Runtime;
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode};
 use crate::cluster::simulation::state::SimulatedCluster;
 
@@ -32,11 +33,11 @@ impl SimulatedCluster {
         let node = self.node(name);
         node.end_is_expected = true;
         node.stop_signal = Some(signal);
-        if node.as_stepped_network().is_some() {
+        if node.is_alive() && node.runtime == Runtime::SupervisedSockets {
             self.order(name, &json!({"type": "signal", "number": signal as i32}))?;
             return Ok(true);
         }
-        Ok(node.as_networked().map(|program| program.signal_program(signal)).is_some())
+        Ok(node.control().device().map(|program| program.signal_program(signal)).is_some())
     }
 
     /// Notes a command that seems to signal the program. In real time the master cannot see who sends a signal.
@@ -65,12 +66,12 @@ impl SimulatedCluster {
     pub fn has_stopped(&mut self, name: NodeName) -> bool {
         // In virtual time the supervisor reports the end of the program only then.
         !self.runs_program(name)
-            && self.node(name).as_networked().is_none_or(|program| program.processes_of_program().is_empty())
+            && self.node(name).control().device().is_none_or(|program| program.processes_of_program().is_empty())
     }
 
     /// Takes note of the end of a program, if it has ended in the last step.
     pub(super) fn find_program_end(&mut self, name: NodeName) -> Result<(), RunError> {
-        match self.node(name).as_stepped_network().and_then(|network| network.take_program_end()) {
+        match self.node(name).control().sockets().and_then(|network| network.take_program_end()) {
             Some(end) => self.note_program_end(name, &end),
             None => Ok(()),
         }

@@ -12,7 +12,7 @@ use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::cluster::crash::CrashAtCall;
 use crate::cluster::disk::NodeDisk;
-use crate::cluster::hosts::{Host, Interruption, Spawner};
+use crate::cluster::hosts::{Host, HostedProcess, Interruption, Spawner};
 use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
 use crate::cluster::queue::EventQueue;
 use crate::cluster::run_error::{LimitReached, RunError};
@@ -358,6 +358,11 @@ impl SimulatedCluster {
     /// Returns the host of a node, or `None` if the node is dead.
     pub(super) fn host(&self, name: NodeName) -> Option<&dyn Host> {
         self.nodes.get(name)?.host.as_deref()
+    }
+
+    /// Returns the process of a live node, unless the node is in memory.
+    pub(super) fn process(&self, name: NodeName) -> Option<&dyn HostedProcess> {
+        self.host(name)?.process()
     }
 
     /// Returns whether this incarnation of a node is alive. Clients and services that the master is itself always are.

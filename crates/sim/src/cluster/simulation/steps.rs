@@ -14,13 +14,14 @@ use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskOutput;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::supervisor::Observation;
-use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 
 use crate::cluster::disk::{DelayedEffect, DiskError, NodeState};
 use crate::cluster::hosts::take_step;
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::cluster::queue::{DeferredControl, EventKey, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
+use crate::cluster::runtime::Runtime;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 /// Events, and the passing of time.
@@ -157,8 +158,8 @@ impl SimulatedCluster {
         }
         let now = self.now;
         let node = self.node(name);
-        // Programs with a network of their own take no steps. They get packets, and not even `init`.
-        if node.as_networked().is_some() {
+        // Such a program gets packets, and takes no steps: not even that of `init`.
+        if node.runtime == Runtime::TunDevice {
             node.disk.note_setup(None);
             return Ok(());
         }
@@ -166,8 +167,7 @@ impl SimulatedCluster {
         node.inputs_ahead = node.inputs_ahead.saturating_sub(1);
         // `show` counts as an effect of the clock's faults. A program that runs by the wall clock does not see this
         // clock, so they have none.
-        let is_told = node.as_wall_clock_program().is_none();
-        let header = if is_told {
+        let header = if node.capabilities().virtual_time {
             node.clock.show(now, node.steps)
         } else {
             StepHeader::new(node.clock.reading(now), node.steps)
@@ -175,43 +175,27 @@ impl SimulatedCluster {
         let mut output = self.step_output.take().unwrap_or_default();
         self.send_port_changes(name);
         let node = self.node(name);
-        let incarnation = node.incarnation;
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
         if state == NodeState::Starting {
-            node.clock.follow(&**host);
+            node.runtime = host.runtime();
         }
-        let mut stalls = Vec::new();
-        for observation in host.take_observations() {
-            match observation {
-                Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
-                Observation::Assertion(report) => self.assertions.note((name, now), report),
-                Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
-                Observation::Stall(stall) => stalls.push(stall),
-                Observation::Gap(gap) => self.unreported_gaps.push(gap),
-            }
-        }
+        let is_supervised = node.capabilities().supervisor;
+        let stalls = if is_supervised { self.note_observations(name) } else { Vec::new() };
         self.note_port_changes(name);
         if state == NodeState::Starting {
             self.begin_disk(name)?;
         }
-        let node = self.node(name);
         if let Err(error) = stepped {
-            // A client exits if it cannot read a message. That is the fault of the sender, so the error names it.
-            if let (StepInput::Input(AnyInput::Message { from, .. }), ProtocolError::Died { line, .. }) =
-                (input, &error)
-                && !name.is_server()
-                && let Some(reason) = node.host.as_ref().and_then(|host| host.refused_message(from))
-            {
-                let error = ProtocolError::Refused { by: name, reason, line: line.clone() };
-                return Err(self.node_failure(from, error));
+            if let Some(failure) = self.blame_sender(name, input, &error) {
+                return Err(failure);
             }
             self.note_stalls(name, stalls)?;
             self.note_disk_calls(name)?;
             return self.exit_by_itself((name, state), received, error);
         }
         if state == NodeState::Starting {
-            node.disk.accept_contents();
+            self.node(name).disk.accept_contents();
         }
         if self.trace.wants_servers() && name.is_server() {
             self.show_step(name, &output);
@@ -220,9 +204,41 @@ impl SimulatedCluster {
         self.step_output = Some(output);
         self.assert_invariants();
         result?;
+        if !is_supervised {
+            return Ok(());
+        }
         self.note_stalls(name, stalls)?;
         self.follow_console(name)?;
         if self.note_disk_calls(name)? { self.crash_at_call(name) } else { self.find_program_end(name) }
+    }
+
+    /// Takes what a supervisor has observed in a step. Returns the stalls, which the trace has after the step.
+    fn note_observations(&mut self, name: NodeName) -> Vec<Stall> {
+        let node = self.node(name);
+        let incarnation = node.incarnation;
+        let Some(supervisor) = node.control().supervisor() else { return Vec::new() };
+        let mut stalls = Vec::new();
+        for observation in supervisor.take_observations() {
+            match observation {
+                Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
+                Observation::Assertion(report) => self.assertions.note((name, self.now), report),
+                Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
+                Observation::Stall(stall) => stalls.push(stall),
+                Observation::Gap(gap) => self.unreported_gaps.push(gap),
+            }
+        }
+        stalls
+    }
+
+    /// Returns the failure of the sender, if a client has exited because it could not read a message.
+    fn blame_sender(&self, name: NodeName, input: StepInput<'_>, error: &ProtocolError) -> Option<RunError> {
+        let StepInput::Input(AnyInput::Message { from, .. }) = input else { return None };
+        let ProtocolError::Died { line, .. } = error else { return None };
+        if name.is_server() {
+            return None;
+        }
+        let reason = self.host(name)?.last_stderr_lines().pop()?.strip_prefix(&refusal_of_message(from))?.to_owned();
+        Some(self.node_failure(from, ProtocolError::Refused { by: name, reason, line: line.clone() }))
     }
 
     fn note_stalls(&mut self, node: NodeName, stalls: Vec<Stall>) -> Result<(), RunError> {
@@ -274,8 +290,7 @@ impl SimulatedCluster {
         output: &mut StepOutput,
     ) -> Result<(), RunError> {
         let mut effects = std::mem::take(&mut output.effects);
-        let has_network = self.node(name).as_stepped_network().is_some();
-        let form = if has_network { StepForm::Packets } else { StepForm::Whole };
+        let form = if self.capabilities(name).network { StepForm::Packets } else { StepForm::Whole };
         // The numbers are assigned before the crash is decided. So they do not depend on it, and the trace can name
         // messages that were never sent.
         let due = self.due_times(name, &effects);
@@ -388,7 +403,7 @@ impl SimulatedCluster {
                 if !self.nodes.contains_key(to)
                     && !self.members.contains(&to)
                     && !self.endpoints.contains(to)
-                    && self.node(name).as_stepped_network().is_none() =>
+                    && !self.capabilities(name).network =>
             {
                 Err(self.node_failure(name, LineProblem::UnknownDestination(to.to_string()).of(line())))
             }

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use splitbrain_core::base::NodeName;
 use splitbrain_core::ip::split_into_segments;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{MessageEvent, packet_body};
@@ -20,12 +19,6 @@ impl SimulatedCluster {
     #[must_use]
     pub fn connected_nodes(&self) -> BTreeSet<LinkEnds> {
         self.open_connections.connected_nodes()
-    }
-
-    /// Returns whether a node is alive, and has no network of its own.
-    pub fn lacks_network(&mut self, name: NodeName) -> bool {
-        let Some(node) = self.nodes.get_mut(name) else { return true };
-        node.is_alive() && node.as_networked().is_none() && node.as_stepped_network().is_none()
     }
 
     /// Resets the TCP connections on these links, which must include both directions. Returns whether a live node had
@@ -44,7 +37,7 @@ impl SimulatedCluster {
     /// Queues a RST, which arrives without delay.
     pub(super) fn inject_reset(&mut self, InjectedReset { link, port, packet }: InjectedReset) -> Result<(), RunError> {
         let kind = format!("tcp:{port}");
-        let (number, payload) = match self.node(link.1).as_networked() {
+        let (number, payload) = match self.node(link.1).control().device() {
             Some(device) => (0, Payload::packet(device.frame(&kind, &packet))),
             None => (self.next_message_number(), Payload::text(&kind, &packet_body(&kind, &packet))),
         };

@@ -35,7 +35,9 @@ impl SimulatedCluster {
     ) -> Result<Vec<UnusedFault>, RunError> {
         let now = self.now;
         let node = self.nodes.get_mut(name).expect("only nodes that were started have a clock");
-        let unused = node.clock.set_fault(fault, line, now).into_iter().map(|unused| unused.of(name)).collect();
+        let has_date = node.capabilities().supervisor;
+        let unused = node.clock.set_fault(fault, has_date, line, now);
+        let unused = unused.into_iter().map(|unused| unused.of(name)).collect();
         for key in node.timers.values_mut() {
             *key = self.queue.move_timer(*key, |deadline| node.clock.due_time(deadline, now));
         }

@@ -7,7 +7,6 @@ use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::fault::MessageFilter;
 use splitbrain_core::gap::{Gap, GapKind};
 
-use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::simulation::link_usage::Exemption;
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::network::{FaultId, LinkEnds, is_between_clients};
@@ -22,13 +21,10 @@ impl SimulatedCluster {
     /// Returns whether there is a link between two nodes.
     #[must_use]
     pub fn have_link(&self, one: NodeName, other: NodeName) -> bool {
-        one != other && (one.is_server() || other.is_server() || self.is_host(one) && self.is_host(other))
-    }
-
-    /// Returns whether a node uses TCP or UDP, or did so before it died.
-    #[must_use]
-    pub fn is_host(&self, name: NodeName) -> bool {
-        self.program_of(name).and_then(ServerProgram::networked).is_some()
+        one != other
+            && (one.is_server()
+                || other.is_server()
+                || self.capabilities(one).network && self.capabilities(other).network)
     }
 
     /// Returns whether a link can have any fault. One to a service can only if servers are named as in Maelstrom.

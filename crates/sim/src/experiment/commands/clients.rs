@@ -115,7 +115,7 @@ impl Command for Leave {
         if experiment.servers_of(self.client).is_empty() {
             return experiment.refuse(&RunWarning::NothingToLeave(self.client));
         }
-        if experiment.cluster.is_host(self.client) {
+        if experiment.cluster.capabilities(self.client).network {
             let client = self.client;
             let message =
                 format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");

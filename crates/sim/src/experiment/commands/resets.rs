@@ -1,5 +1,6 @@
 //! `reset`: aborts the TCP connections between nodes, whose programs keep running.
 
+use splitbrain_core::base::NodeName;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{BothWays, CommandInfo, arguments};
 
@@ -43,7 +44,11 @@ impl Command for ResetConnections {
         if cluster.reset_connections(&links)? {
             return Ok(());
         }
-        let without_network = links.iter().map(|(from, _)| *from).find(|node| cluster.lacks_network(*node));
+        let started = cluster.node_names();
+        let lacks_network = |node: &NodeName| {
+            !started.contains(node) || cluster.is_alive(*node) && !cluster.capabilities(*node).network
+        };
+        let without_network = links.iter().map(|(from, _)| *from).find(lacks_network);
         experiment.refuse(&without_network.map_or(RunWarning::NothingToReset, RunWarning::ExecWithoutNetwork))
     }
 }

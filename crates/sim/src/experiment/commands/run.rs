@@ -263,7 +263,7 @@ impl Command for RunProgram {
         if spec.network.is_none() {
             return check_without_network(&spec, place);
         }
-        check_outside(&spec, place)
+        self.check_outside(&spec, place)
             .or_else(|| self.check_access(place))
             .or_else(|| check_names(&spec, place))
             .or_else(|| self.check_placeholders(place))
@@ -304,6 +304,26 @@ pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Rc<dyn Comma
 
 /// Validation.
 impl RunProgram {
+    fn check_outside(&self, spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+        if spec.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
+            let text = "`outside` cannot be combined with `network=localhost`";
+            let label = "`outside` needs real time, and `network=localhost` needs virtual time";
+            return Some(Diagnostic::new(text, place).label(label));
+        }
+        let server_port = spec.port.as_ref()?.common()?;
+        let taken = spec.outside.iter().find(|service| service.port == server_port)?;
+        let OutsideService { name, port, host, host_port } = taken;
+        let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
+        // The help proposes any other port. The greatest one is 65,535.
+        let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
+        let label = format!("this command uses port {port} for both the servers and `{name}`");
+        let help = format!(
+            "write `{name}:{other}={host}:{host_port}`, so that nodes reach {host}:{host_port} by connecting \
+             to {name}:{other}"
+        );
+        Some(Diagnostic::new(text, place).label(label).help(help))
+    }
+
     fn check_access(&self, place: SourceSpan) -> Option<Diagnostic> {
         if self.read.is_some() != self.write.is_some() || self.read.is_some() && self.gateway.is_some() {
             let text = "`read` and `write` must be given together, and cannot be combined with `gateway`";
@@ -341,26 +361,6 @@ fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnosti
     let text = format!("the option `{key}` applies only to programs that use TCP or UDP");
     let help = "if the program uses TCP or UDP, add `network=ip` after the command";
     Some(Diagnostic::new(text, place).label("this command does not set `network=ip`").help(help))
-}
-
-fn check_outside(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
-    if spec.network == Some(ProgramNetwork::Localhost) && !spec.outside.is_empty() {
-        let text = "`outside` cannot be combined with `network=localhost`";
-        let label = "`outside` needs real time, and `network=localhost` needs virtual time";
-        return Some(Diagnostic::new(text, place).label(label));
-    }
-    let server_port = spec.port.as_ref()?.common()?;
-    let taken = spec.outside.iter().find(|service| service.port == server_port)?;
-    let OutsideService { name, port, host, host_port } = taken;
-    let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
-    // The help proposes any other port. The greatest one is 65,535.
-    let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
-    let label = format!("this command uses port {port} for both the servers and `{name}`");
-    let help = format!(
-        "write `{name}:{other}={host}:{host_port}`, so that nodes reach {host}:{host_port} by connecting \
-         to {name}:{other}"
-    );
-    Some(Diagnostic::new(text, place).label(label).help(help))
 }
 
 fn check_names(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {

@@ -114,7 +114,7 @@ impl Command for Snapshot {
 /// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
 /// would show their state otherwise.
 fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
-    let could_show = |server: &NodeName| !cluster.is_host(*server);
+    let could_show = |server: &NodeName| !cluster.capabilities(*server).network;
     if text.absent.keys().any(could_show) && text.lines.is_empty() {
         return None;
     }

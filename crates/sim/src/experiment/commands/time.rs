@@ -56,7 +56,7 @@ impl Command for SetClock {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for node in resolve_targets(experiment, statement, &self.nodes, |_, _| true)? {
-            if experiment.cluster.reads_host_clock(node) {
+            if !experiment.cluster.capabilities(node).virtual_time {
                 experiment.refuse(&RunWarning::ClockInRealTime(node))?;
                 continue;
             }

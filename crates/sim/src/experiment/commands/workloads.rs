@@ -266,7 +266,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
 fn addressed_servers(experiment: &Experiment, kinds: RequestKinds, at_clients: bool) -> Vec<NodeName> {
     let mut servers = experiment.servers_taking(kinds);
     if at_clients {
-        servers.retain(|server| experiment.cluster.is_host(*server));
+        servers.retain(|server| experiment.cluster.capabilities(*server).network);
     }
     servers
 }
@@ -281,7 +281,7 @@ fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandF
     if servers.is_empty() {
         return Some(CommandFailure::NoServers);
     }
-    let has_hosts = servers.iter().any(|server| cluster.is_host(*server));
+    let has_hosts = servers.iter().any(|server| cluster.capabilities(*server).network);
     (has_hosts && cluster.goes_by_wall_clock()).then_some(CommandFailure::RequestsInRealTime)
 }
 

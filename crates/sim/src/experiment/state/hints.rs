@@ -154,8 +154,9 @@ impl Hints {
         if self.has_told_date {
             return None;
         }
-        let node =
-            of_command.filter(|node| cluster.is_supervised(*node)).or_else(|| cluster.node_with_certificate_error())?;
+        let node = of_command
+            .filter(|node| cluster.capabilities(*node).supervisor)
+            .or_else(|| cluster.node_with_certificate_error())?;
         self.has_told_date = true;
         Some(certificate_hint(cluster, node))
     }
@@ -169,7 +170,7 @@ impl Hints {
         let unready = cluster.unready_nodes();
         // A node in lockstep has put out `done` after each input, so it does flush.
         let may_buffer = |(server, was_asked): &(NodeName, bool)| {
-            !cluster.speaks_node_protocol(*server) && (*was_asked || unready.contains(server))
+            cluster.runs_foreign_program(*server) && (*was_asked || unready.contains(server))
         };
         let silent = cluster.conduct().silent_servers().filter(may_buffer);
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();

@@ -106,7 +106,7 @@ impl NodeCommands {
         let text = words.join(" ");
         let words: Vec<_> = words.iter().map(|word| cluster.fill_in(word, node)).collect();
         let number = self.started + 1;
-        if cluster.has_network(node) {
+        if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;
         }
         let Some(command) = cluster.start_command(node, &words, errors)? else { return Ok(None) };

@@ -9,6 +9,7 @@ use std::path::Path;
 use memchr::memmem;
 use splitbrain_core::addresses::is_relay;
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_protocols::Consistency;
 
 use crate::cluster::node_spec::NodeSpec;
 
@@ -80,6 +81,18 @@ impl Ports {
     }
 }
 
+/// How far the start of a node has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Startup {
+    /// The node has not answered `init`, or not met its readiness conditions.
+    Pending,
+    /// The node is ready.
+    Ready {
+        /// How its servers agree, if the program has said so in `init_ok`.
+        agreement: Option<Consistency>,
+    },
+}
+
 /// Checks the readiness conditions of a program.
 pub struct ReadinessProbe {
     /// The conditions that are not met yet.
@@ -107,6 +120,11 @@ impl ReadinessProbe {
     /// Returns whether all conditions are met.
     pub fn is_ready(&self) -> bool {
         self.awaited == ReadinessSigns::default()
+    }
+
+    /// Returns how far the start of the program has come.
+    pub fn startup(&self) -> Startup {
+        if self.is_ready() { Startup::Ready { agreement: None } } else { Startup::Pending }
     }
 
     /// Checks the unmet conditions once. For a port this takes up to 10 ms, because the kernel searches a table that
