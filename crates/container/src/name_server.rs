@@ -11,8 +11,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use splitbrain_core::addresses::ipv6_of;
-use splitbrain_core::ip::IpPacket;
-use splitbrain_net::udp_packet;
+use splitbrain_core::ip::{IpPacket, Marks, udp_packet};
 
 /// The address of the name server. No node has it.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);
@@ -54,7 +53,7 @@ pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
         return None;
     }
     let response = answer(packet.datagram()?, &fs::read_to_string(hosts).unwrap_or_default())?;
-    Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), response))
+    Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), Marks::default(), &response))
 }
 
 /// The first question of a query (RFC 1035, section 4.1.2).

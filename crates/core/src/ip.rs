@@ -1,14 +1,15 @@
-//! Parses the headers of IPv4, IPv6 and TCP, for the master, the supervisor and the diagram.
+//! The codec for the headers of IPv4, IPv6, TCP and UDP. This file parses them, and `encode.rs` writes them.
 //!
 //! Any bytes are accepted as input: a truncated or malformed header gives `None`.
 //!
-//! Deliberately missing: IPv6 extension headers, and checks of checksums and of the total length. The recipient's IP
-//! stack (Linux, or that of the supervisor) validates a packet; with segmentation offload its checksum is not even
-//! computed yet.
+//! Deliberately missing: IPv6 extension headers, the meaning of TCP options, and checks of checksums and of the total
+//! length. No fault changes a packet, and with segmentation offload its checksum is not even computed yet.
 
-mod tcp_builder;
+mod encode;
 
-pub use tcp_builder::{acknowledgment_packet, reset_packet, split_into_segments};
+pub use encode::{
+    acknowledgment_packet, icmp_packet, octets_of, reset_packet, split_into_segments, tcp_packet, udp_packet,
+};
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
@@ -17,6 +18,12 @@ const MIN_HEADER_BYTES: usize = 20;
 const IPV6_HEADER_BYTES: usize = 40;
 const UDP_HEADER_BYTES: usize = 8;
 const TCP_PROTOCOL: u8 = 6;
+const UDP_PROTOCOL: u8 = 17;
+const ICMP_PROTOCOL: u8 = 1;
+const ICMPV6_PROTOCOL: u8 = 58;
+
+/// The hop limit that Linux gives a packet by default.
+pub const DEFAULT_HOP_LIMIT: u8 = 64;
 
 /// An IPv4 or IPv6 packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,10 +32,27 @@ pub struct IpPacket<'a> {
     pub source: IpAddr,
     /// The destination address.
     pub destination: IpAddr,
+    /// The hop limit and the traffic class.
+    pub marks: Marks,
     /// The protocol of the payload.
     pub protocol: IpProtocol,
     /// The transport header and its data. Empty in a fragment other than the first, which has no such header.
     pub transport: &'a [u8],
+}
+
+/// The fields of an IP header that a program can choose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Marks {
+    /// In IPv4, the time to live.
+    pub hop_limit: u8,
+    /// In IPv4, the type of service.
+    pub traffic_class: u8,
+}
+
+impl Default for Marks {
+    fn default() -> Self {
+        Self { hop_limit: DEFAULT_HOP_LIMIT, traffic_class: 0 }
+    }
 }
 
 /// The protocol of a packet's payload.
@@ -48,8 +72,8 @@ impl IpProtocol {
     fn from_number(number: u8) -> Self {
         match number {
             TCP_PROTOCOL => Self::Tcp,
-            17 => Self::Udp,
-            1 | 58 => Self::Icmp,
+            UDP_PROTOCOL => Self::Udp,
+            ICMP_PROTOCOL | ICMPV6_PROTOCOL => Self::Icmp,
             _ => Self::Other,
         }
     }
@@ -74,6 +98,7 @@ impl<'a> IpPacket<'a> {
         Some(Self {
             source: field::<4>(bytes, 12)?.into(),
             destination: field::<4>(bytes, 16)?.into(),
+            marks: Marks { hop_limit: bytes[8], traffic_class: bytes[1] },
             protocol: IpProtocol::from_number(*bytes.get(9)?),
             transport: if is_first_fragment { payload } else { &[] },
         })
@@ -84,6 +109,7 @@ impl<'a> IpPacket<'a> {
         Some(Self {
             source: field::<16>(bytes, 8)?.into(),
             destination: field::<16>(bytes, 24)?.into(),
+            marks: Marks { hop_limit: bytes[7], traffic_class: bytes[0] << 4 | bytes[1] >> 4 },
             protocol: IpProtocol::from_number(*bytes.get(6)?),
             transport: bytes.get(IPV6_HEADER_BYTES..)?,
         })
@@ -102,7 +128,41 @@ impl<'a> IpPacket<'a> {
     /// Returns the data of a UDP packet.
     #[must_use]
     pub fn datagram(&self) -> Option<&'a [u8]> {
-        self.transport.get(UDP_HEADER_BYTES..).filter(|_| self.protocol == IpProtocol::Udp)
+        if self.protocol == IpProtocol::Udp { self.transport.get(UDP_HEADER_BYTES..) } else { None }
+    }
+}
+
+/// A TCP header (RFC 9293, section 3.1), without its ports and checksum.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TcpHeader<'a> {
+    /// The sequence number.
+    pub sequence: u32,
+    /// The acknowledgment number, which counts only with the flag ACK.
+    pub acknowledgement: u32,
+    /// The bits that [`Segment`] names.
+    pub flags: u8,
+    /// The receive window, before scaling.
+    pub window: u16,
+    /// The offset of the byte after the urgent one.
+    pub urgent_pointer: u16,
+    /// The options, padded to a multiple of four bytes.
+    pub options: &'a [u8],
+}
+
+impl<'a> TcpHeader<'a> {
+    /// Splits the [`IpPacket::transport`] of a TCP packet into its header and its data.
+    #[must_use]
+    pub fn parse(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+        let data = after_header(bytes, bytes.get(12)? >> 4)?;
+        let header = Self {
+            sequence: u32::from_be_bytes(field(bytes, 4)?),
+            acknowledgement: u32::from_be_bytes(field(bytes, 8)?),
+            flags: bytes[13],
+            window: u16::from_be_bytes(field(bytes, 14)?),
+            urgent_pointer: u16::from_be_bytes(field(bytes, 18)?),
+            options: &bytes[MIN_HEADER_BYTES..bytes.len() - data.len()],
+        };
+        Some((header, data))
     }
 }
 
@@ -117,8 +177,7 @@ pub struct Segment<'a> {
     /// The sequence number.
     pub number: u32,
     ends: (SocketAddr, SocketAddr),
-    acknowledgment: u32,
-    flags: u8,
+    header: TcpHeader<'a>,
     /// The part of the stream that the segment carries.
     pub data: &'a [u8],
 }
@@ -132,20 +191,24 @@ impl<'a> Segment<'a> {
     pub const RST: u8 = 0x04;
     /// The flag of a segment that acknowledges data.
     pub const ACK: u8 = 0x10;
+    /// The flag of the last segment of a write.
+    pub const PSH: u8 = 0x08;
+    /// The flag of a segment with an urgent pointer.
+    pub const URG: u8 = 0x20;
 
-    /// Parses the IP and TCP headers (RFC 9293, section 3.1). Returns `None` for packets of other protocols.
+    /// Parses the IP and TCP headers. Returns `None` for packets of other protocols.
     #[must_use]
     pub fn parse(bytes: &'a [u8]) -> Option<Self> {
         let packet = IpPacket::parse(bytes).filter(|packet| packet.protocol == IpProtocol::Tcp)?;
-        let (tcp, (source_port, destination_port)) = (packet.transport, packet.ports()?);
+        let (source_port, destination_port) = packet.ports()?;
+        let (header, data) = TcpHeader::parse(packet.transport)?;
         Some(Self {
             from: SocketAddrV4::new(last_four_bytes(packet.source), source_port),
             to: SocketAddrV4::new(last_four_bytes(packet.destination), destination_port),
-            number: u32::from_be_bytes(field(tcp, 4)?),
+            number: header.sequence,
             ends: ((packet.source, source_port).into(), (packet.destination, destination_port).into()),
-            acknowledgment: u32::from_be_bytes(field(tcp, 8)?),
-            flags: *tcp.get(13)?,
-            data: after_header(tcp, tcp.get(12)? >> 4)?,
+            header,
+            data,
         })
     }
 
@@ -158,7 +221,7 @@ impl<'a> Segment<'a> {
     /// Returns the acknowledgment number, if the segment has the flag ACK.
     #[must_use]
     pub fn acknowledged(&self) -> Option<u32> {
-        self.has(Self::ACK).then_some(self.acknowledgment)
+        self.has(Self::ACK).then_some(self.header.acknowledgement)
     }
 
     /// Returns the sequence number after the segment. A SYN and a FIN each take one.
@@ -170,7 +233,7 @@ impl<'a> Segment<'a> {
     /// Returns whether the segment has this flag.
     #[must_use]
     pub fn has(&self, flag: u8) -> bool {
-        self.flags & flag != 0
+        self.header.flags & flag != 0
     }
 
     /// Returns whether the segment asks for a connection: a SYN without an ACK.
@@ -194,7 +257,7 @@ fn field<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
 /// Returns what follows an IPv4 or TCP header. Both give their length in 32-bit words.
 fn after_header(bytes: &[u8], words: u8) -> Option<&[u8]> {
     let length = usize::from(words) * 4;
-    bytes.get(length..).filter(|_| length >= MIN_HEADER_BYTES)
+    if length >= MIN_HEADER_BYTES { bytes.get(length..) } else { None }
 }
 
 fn last_four_bytes(address: IpAddr) -> Ipv4Addr {

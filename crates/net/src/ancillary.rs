@@ -4,15 +4,15 @@ use std::net::{IpAddr, SocketAddr};
 
 use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
 use rustix::io::Errno;
+use splitbrain_core::ip::{Marks, octets_of};
 
 use crate::message::ReadResult;
 use crate::options::{self as option, IntegerOption, SocketOptions};
-use crate::packet::{Marks, PacketBody};
+use crate::packet::PacketBody;
 use crate::routes::{Device, Routes};
 use crate::sockaddr::{Family, as_ipv6, field, sockaddr_of};
 use crate::socket::{Delivery, Socket};
 use crate::time::{MICROSECOND, Nanoseconds, SECOND};
-use crate::wire::octets_of;
 
 const HEADER_BYTES: usize = size_of::<libc::cmsghdr>();
 const ALIGNMENT: usize = size_of::<u64>();

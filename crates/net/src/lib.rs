@@ -58,4 +58,3 @@ pub use socket::{SocketId, SocketProtocol};
 pub use stack::{Stack, Wakeup};
 pub use tcp::TcpState;
 pub use time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
-pub use wire::{octets_of, udp_packet};

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use nix::libc::*;
 use rustix::io::Errno;
+use splitbrain_core::ip::{DEFAULT_HOP_LIMIT, Marks};
 
-use crate::packet::{DEFAULT_HOP_LIMIT, Marks};
 use crate::routes::Device;
 use crate::time::Nanoseconds;
 

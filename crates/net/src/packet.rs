@@ -3,15 +3,14 @@
 use std::net::SocketAddr;
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::ip::{Marks, Segment};
 
-pub const DEFAULT_HOP_LIMIT: u8 = 64;
-
-pub const FIN: u8 = 0x01;
-pub const SYN: u8 = 0x02;
-pub const RST: u8 = 0x04;
-pub const PSH: u8 = 0x08;
-pub const ACK: u8 = 0x10;
-pub const URG: u8 = 0x20;
+pub const FIN: u8 = Segment::FIN;
+pub const SYN: u8 = Segment::SYN;
+pub const RST: u8 = Segment::RST;
+pub const PSH: u8 = Segment::PSH;
+pub const ACK: u8 = Segment::ACK;
+pub const URG: u8 = Segment::URG;
 
 /// The window scale that every SYN announces. It allows windows of 1 MiB.
 pub const WINDOW_SHIFT: u8 = 4;
@@ -45,13 +44,6 @@ pub struct OutgoingPacket {
     pub hop: Option<Hop>,
 }
 
-/// The fields of an IP header that a program can choose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Marks {
-    pub hop_limit: u8,
-    pub traffic_class: u8,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PacketBody {
     Tcp(TcpSegment),
@@ -76,12 +68,6 @@ pub struct TcpSegment {
     /// Ranges of sequence numbers that have arrived out of order (RFC 2018).
     pub sack: Vec<[u32; 2]>,
     pub data: Vec<u8>,
-}
-
-impl Default for Marks {
-    fn default() -> Self {
-        Self { hop_limit: DEFAULT_HOP_LIMIT, traffic_class: 0 }
-    }
 }
 
 impl NetPacket {

@@ -3,6 +3,7 @@
 use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET, SOL_TCP, SOL_UDP};
 use rustix::event::PollFlags;
 use rustix::io::Errno;
+use splitbrain_core::ip::octets_of;
 
 use crate::options::{self as option, CORE_BUFFER_BYTES, Direction, IntegerOption, OptionValue};
 use crate::routes::Device;
@@ -11,7 +12,6 @@ use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack};
 use crate::tcp::{TcpConnection, TcpState};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
-use crate::wire::octets_of;
 
 /// The algorithm for congestion control that comes closest to the stack's, and the size of the buffer for its name.
 const CONGESTION_CONTROL: &[u8] = b"bbr";

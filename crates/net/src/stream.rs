@@ -5,11 +5,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
+use splitbrain_core::ip::Marks;
 
 use crate::ancillary::ControlWriter;
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::{CORK, FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
-use crate::packet::{Hop, Marks, NetPacket, PacketBody, TcpSegment};
+use crate::packet::{Hop, NetPacket, PacketBody, TcpSegment};
 use crate::socket::{Reported, Socket, SocketId};
 use crate::stack::{READABLE, Stack, WRITABLE};
 use crate::tcp::{TcpConnection, TcpState, UrgentByte};

@@ -181,7 +181,7 @@ impl Connection {
     fn rst(&self, key: &[SocketAddr; 2], recipient: usize, number: u32) -> InjectedReset {
         let (from, to) = (&self.endpoints[1 - recipient], &self.endpoints[recipient]);
         // An endpoint that waits for the reply to its SYN checks only the acknowledgment number.
-        let packet = reset_packet((key[1 - recipient], key[recipient]), number, to.sent.unwrap_or(0));
+        let packet = reset_packet(key[1 - recipient], key[recipient], number, to.sent.unwrap_or(0));
         InjectedReset { link: (from.node, to.node), port: self.service_port, packet }
     }
 }
@@ -241,7 +241,7 @@ mod tests {
         fn send(&mut self, side: Side, flags: u8, (number, acknowledged): (u32, u32), length: usize) -> Vec<u8> {
             let (client, server) = ((NodeName::client(1), self.1), (NodeName::server(1), ([10, 0, 0, 1], 80).into()));
             let (from, to) = if side == Client { (client, server) } else { (server, client) };
-            let mut packet = [reset_packet((from.1, to.1), number, acknowledged), vec![0; length]].concat();
+            let mut packet = [reset_packet(from.1, to.1, number, acknowledged), vec![0; length]].concat();
             packet[33] = flags;
             self.0.note_sent((from.0, to.0), &Segment::parse(&packet).unwrap());
             packet

@@ -51,7 +51,7 @@ impl MachineAnswer {
             return Self::Silence;
         }
         let (from, to) = segment.ends();
-        Self::Packet(reset_packet((to, from), segment.acknowledged().unwrap_or(0), segment.next_number()))
+        Self::Packet(reset_packet(to, from, segment.acknowledged().unwrap_or(0), segment.next_number()))
     }
 }
 
@@ -107,7 +107,7 @@ impl OrphanedConnections {
             orphan.unacknowledged.retain(|(end, _)| is_after(*end, acknowledged));
         }
         Some(match segment.has(Segment::FIN) {
-            true => MachineAnswer::Packet(acknowledgment_packet(ends, orphan.sent, segment.next_number())),
+            true => MachineAnswer::Packet(acknowledgment_packet(ends.0, ends.1, orphan.sent, segment.next_number())),
             false => MachineAnswer::Silence,
         })
     }

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc;
 use rustix::io::Errno;
-use splitbrain_net::octets_of;
+use splitbrain_core::ip::octets_of;
 
 use crate::abi::{Plain, plain_structs};
 use crate::network::interfaces::{Interface, PREFIX_LENGTH, QUEUE_LENGTH};

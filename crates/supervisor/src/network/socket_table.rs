@@ -8,7 +8,8 @@ use std::net::SocketAddr;
 
 use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
 use rustix::net::{AddressFamily, getpeername, getsockname};
-use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState, octets_of};
+use splitbrain_core::ip::octets_of;
+use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState};
 
 use crate::descriptors::open_fds;
 use crate::ids::Tid;
