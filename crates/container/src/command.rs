@@ -11,8 +11,8 @@ use nix::sys::prctl::set_name;
 /// that they start sooner. Guards do not get them, because programs of users would inherit them.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
 
-/// The variable of a supervisor's environment that limits a turn of a thread to so many seconds of processor time. Unlike
-/// wall time, that does not depend on the load of the machine.
+/// The variable of a supervisor's environment that limits a turn of a thread to so many seconds of CPU time. Unlike
+/// wall time, that does not depend on the load of the host.
 pub const TURN_SECONDS: &str = "SPLITBRAIN_TURN_SECONDS";
 
 /// The first words of the command line of a sandbox's own processes.
@@ -35,7 +35,7 @@ pub fn name_this_process() {
 }
 
 /// Returns a command that runs the program of this process as a node process, which ends when the process `parent`
-/// ends. `parent` is 0 for the first process of a process namespace, which sees its parent by that number.
+/// ends. `parent` is 0 for the first process of a PID namespace, which sees its parent by that pid.
 pub(super) fn own_command(parent: u32) -> Command {
     let mut command = node_command("/proc/self/exe", parent);
     command.arg0(std::env::args_os().next().unwrap_or_default());

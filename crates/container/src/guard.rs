@@ -1,9 +1,9 @@
 //! The guard of a node that is a program of the user's: no process that the program starts outlives the program or the
 //! master.
 //!
-//! The guard is the parent of the program, or of the first process of the program's PID namespace. The guard's own parent
-//! is the master. The guard passes SIGTERM on to the program, and ends in the way in which the program ends: with its
-//! exit status, or by its signal.
+//! The guard is the parent of the program, or of the first process of the program's PID namespace. The guard's own
+//! parent is the master. The guard passes SIGTERM on to the program, and ends in the way in which the program ends:
+//! with its exit status, or by its signal.
 //!
 //! The guard kills every process below itself when the program ends, when the master tells it to, and when its parent
 //! is gone. It is a subreaper, so it also finds processes that left the program's group or session, or whose own parent
@@ -42,7 +42,7 @@ use crate::process_tree::{adopt_orphans, end_children, exit_status, follow, foll
 pub const END: Signal = Signal::SIGUSR1;
 /// The signal that makes a guard stop its program until the guard gets SIGCONT.
 pub const PAUSE: Signal = Signal::SIGTSTP;
-/// The signal that makes a guard restrict its program to the processors of the master's thread. It would kill a guard
+/// The signal that makes a guard restrict its program to the CPUs of the master's thread. It would kill a guard
 /// without handlers, so the master sends it only after the program has answered.
 pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
 
@@ -64,7 +64,7 @@ enum WatchEnd {
 }
 
 /// Runs a program until it ends or the process `master`, the parent of this process, ends; then kills all processes
-/// that the program has left. After [`JOIN_PROCESSOR`] the program runs on the processors of the thread
+/// that the program has left. After [`JOIN_PROCESSOR`] the program runs on the CPUs of the thread
 /// `master_thread`. Returns the program's exit code. If a signal killed the program, the same signal kills this
 /// process.
 ///
@@ -91,8 +91,8 @@ fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
     follow(master, END)?;
     let group = start()?;
-    let watched = watch((Pid::from_raw(master_thread), group), &mut signals);
-    // The program is not reaped yet, so this number still names its process group and no other. An error is ignored:
+    let watched = watch(Pid::from_raw(master_thread), group, &mut signals);
+    // The program is not reaped yet, so this pid still names its process group and no other. An error is ignored:
     // `end_children` kills what is left.
     let _ = killpg(group, Signal::SIGKILL);
     let status = exit_status(group, WaitOptions::empty());
@@ -160,14 +160,14 @@ fn exec(words: &[String]) -> io::Error {
 
 /// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard
 /// has to end.
-fn watch((thread, group): (Pid, Pid), signals: &mut Signals) -> WatchEnd {
+fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
     for signal in signals.forever() {
         match signal {
             // Errors of `killpg` are ignored in all arms: the program may have ended already, which SIGCHLD reports.
             signal if signal == PAUSE as i32 => drop(killpg(group, Signal::SIGSTOP)),
             SIGCONT => drop(killpg(group, Signal::SIGCONT)),
             signal if signal == JOIN_PROCESSOR as i32 => {
-                let _ = sched_getaffinity(thread).and_then(|processors| sched_setaffinity(group, &processors));
+                let _ = sched_getaffinity(thread).and_then(|cpus| sched_setaffinity(group, &cpus));
             }
             SIGCHLD => {
                 reap_all_but(group);
@@ -187,9 +187,9 @@ fn watch((thread, group): (Pid, Pid), signals: &mut Signals) -> WatchEnd {
 
 /// Returns whether this child has ended, without reaping it.
 fn has_ended(child: Pid) -> bool {
-    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
     // nix returns an error for a child that was killed by a signal which nix cannot name, such as a real-time signal.
-    waitid(Id::Pid(child), look) != Ok(WaitStatus::StillAlive)
+    waitid(Id::Pid(child), peek) != Ok(WaitStatus::StillAlive)
 }
 
 /// Ends this process by the signal that killed the program, or returns the program's exit code.

@@ -1,5 +1,5 @@
-//! Tells two failures of the host apart: a kernel that refuses isolation, and a resource that is used up. Only the first
-//! can be fixed by more privileges.
+//! Tells two failures of the host apart: a kernel that refuses isolation, and a resource that is used up. Only the
+//! first can be fixed by more privileges.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
@@ -20,7 +20,8 @@ pub fn refusal(message: String) -> io::Error {
     io::Error::other(Refusal(message))
 }
 
-/// Returns whether the kernel has refused a namespace, mount, device or filter, and has not merely run out of resources.
+/// Returns whether the kernel has refused a namespace, mount, device or filter, and has not merely run out of
+/// resources.
 #[must_use]
 pub fn is_refusal(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<Refusal>())

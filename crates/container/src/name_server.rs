@@ -17,7 +17,7 @@ use splitbrain_core::ip::{IpPacket, Marks, udp_packet};
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);
 /// What programs find as `/etc/resolv.conf`.
 pub const RESOLV_CONF: &str = "nameserver 10.192.0.53\n";
-/// What programs find as `/etc/nsswitch.conf`. That of the machine may name services which know nothing of nodes.
+/// What programs find as `/etc/nsswitch.conf`. That of the host may name services which know nothing of nodes.
 pub const NSSWITCH_CONF: &str = "hosts: files dns\n";
 /// What programs find as `/etc/gai.conf`: they prefer IPv4, which most servers here listen to.
 pub const GAI_CONF: &str = "precedence ::ffff:0:0/96 100\n";
@@ -114,11 +114,11 @@ fn records(name: &str, hosts: &str) -> Vec<(u16, Vec<u8>)> {
         let mut words = line.split_whitespace();
         Some((words.next()?.parse::<Ipv4Addr>().ok()?, words))
     });
-    // Only the machine of `network=localhost` lists `::1`.
+    // Only the host of `network=localhost` lists `::1`.
     let loopback_v6 = hosts.contains("\n::1 ").then_some(Ipv6Addr::LOCALHOST);
     let records = lines.flat_map(|(address, mut names)| {
         // Relays to the outside have no address of IPv6.
-        let v6 = Some(ipv6_of(address)).filter(|_| !address.is_loopback()).or(loopback_v6);
+        let v6 = if address.is_loopback() { loopback_v6 } else { Some(ipv6_of(address)) };
         if name_of_v4(address) == name || v6.is_some_and(|address| name_of_v6(address) == name) {
             return names.next().map(|name| (POINTER, encoded(name))).into_iter().collect();
         }

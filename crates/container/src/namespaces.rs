@@ -1,10 +1,10 @@
 //! Runs a program that uses TCP or UDP in Linux namespaces of its own. The program gets a host name, an address,
-//! [private folders](super::private_folders) in place of those by which programs on one machine meet, and one network
-//! device, whose packets the master reads and writes.
+//! [private directories](super::private_folders) in place of those by which programs on one machine meet, and one
+//! network device, whose packets the master reads and writes.
 //!
 //! Three processes form a chain, and each ends with the one before it:
 //! 1. The guard makes the namespaces, and sends the network device to the master.
-//! 2. The first process of the process namespace starts the program, and outlives it. When it ends, the kernel kills all
+//! 2. The first process of the PID namespace starts the program, and outlives it. When it ends, the kernel kills all
 //!    processes in the namespace.
 //! 3. The program itself.
 
@@ -59,17 +59,18 @@ const WITHOUT_NETWORK: CloneFlags =
 /// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
 pub const REFUSED: u8 = 0;
 
-/// The namespaces in which a program runs: its name, address and folders.
+/// The namespaces in which a program runs: its name, address and directories.
 #[derive(Clone, Debug)]
 pub struct NetworkPlace {
     /// The host name, which is the name of the node.
     pub name: String,
     /// The address of the node.
     pub address: Ipv4Addr,
-    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Beside it are
+    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Next to it are
     /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
     pub hosts: PathBuf,
-    /// The folders that the node shares with the user and with other nodes, also if they are below a private folder.
+    /// The directories that the node shares with the user and with other nodes, also if they are below a private
+    /// directory.
     pub shared: Vec<PathBuf>,
     /// The services outside of the run that the node may reach.
     pub outside: Vec<RelayRoute>,
@@ -85,14 +86,13 @@ pub struct NetworkPlace {
 /// The kernel refuses something. The master gets the text of the error in place of the answer.
 pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io::Result<Child> {
     let mut master = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
-    // The relay starts before the namespaces are made, so it stays in the network of this machine.
+    // The relay starts before the namespaces are made, so it stays in the network of the host.
     let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
     let started = make_namespaces(place, kept.pop()).and_then(|(device, directories)| {
-        relay
-            .iter()
-            .try_for_each(RelayHandle::open)
-            .map_err(while_trying("set up forwarding to `outside` services"))?;
+        if let Some(relay) = &relay {
+            relay.open().map_err(while_trying("set up forwarding to `outside` services"))?;
+        }
         let (first, to_first) = start_first_process(words)?;
         Ok((device, directories, first, to_first))
     });
@@ -115,11 +115,12 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
     }
 }
 
-/// Moves this process into new namespaces, and sets up their folders, host name and network. Returns the network device
-/// and the private directories.
+/// Moves this process into new namespaces, and sets up their directories, host name and network. Returns the network
+/// device and the private directories.
 fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(SyncDevice, [OwnedFd; 3])> {
     enter_new_namespaces(WITHOUT_NETWORK | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID)?;
-    // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do anyway.
+    // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do
+    // anyway.
     let low_ports = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
     if !geteuid().is_root() {
         low_ports.map_err(while_trying("create a network namespace"))?;
@@ -150,8 +151,8 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
     Ok((device, directories))
 }
 
-/// Lets programs find `file` at `path`, if this machine has a file there. That may be a link into `/run`, where a node has no
-/// files yet.
+/// Lets programs find `file` at `path`, if the host has a file there. That may be a link into `/run`, where a node has
+/// no files yet.
 fn cover(path: &Path, file: &Path) -> io::Result<()> {
     if !path.exists() {
         let Ok(target) = fs::read_link(path) else { return Ok(()) };
@@ -177,16 +178,16 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     if !is_root {
         keep_ids(user, group)?;
     }
-    // Mounts that follow must not appear in the mount namespace of this machine.
+    // Mounts that follow must not appear in the mount namespace of the host.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
     mount_change("/", private).map_err(|error| while_trying("make the mounts private")(error.into()))
 }
 
 /// Makes this process the user. It may have a single thread only, and can no longer mount afterwards.
 fn become_user(user: &NodeUser) -> io::Result<()> {
-    let outside = [geteuid().as_raw(), getegid().as_raw()];
+    let (outer_user, outer_group) = (geteuid().as_raw(), getegid().as_raw());
     create_namespaces(CloneFlags::CLONE_NEWUSER)?;
-    map_ids([user.id(); 2], outside)?;
+    map_ids(user.id(), user.id(), outer_user, outer_group)?;
     limit_bounding_set(SERVER_CAPABILITIES)
 }
 
@@ -202,11 +203,11 @@ fn create_namespaces(kinds: CloneFlags) -> io::Result<()> {
 
 /// Maps the user and the group that this process had outside of its new user namespace to themselves.
 pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
-    map_ids([user, group], [user, group])
+    map_ids(user, group, user, group)
 }
 
 /// Gives this process a uid and a gid in its new user namespace, in place of those that it had outside.
-fn map_ids([user, group]: [u32; 2], [outer_user, outer_group]: [u32; 2]) -> io::Result<()> {
+fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) -> io::Result<()> {
     let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("create a user namespace"));
     // The kernel accepts the map of groups only after `setgroups` is denied.
     map("/proc/self/setgroups", "deny".to_owned())?;
@@ -214,15 +215,15 @@ fn map_ids([user, group]: [u32; 2], [outer_user, outer_group]: [u32; 2]) -> io::
     map("/proc/self/gid_map", format!("{group} {outer_group} 1"))
 }
 
-/// Gives this process, and all that it starts, the host name, the private folders, the System V memory and the `user` of a node.
-/// Its network is that of this machine: in virtual time a supervisor answers the calls about sockets.
+/// Gives this process, and all that it starts, the host name, the private directories, the System V memory and the
+/// `user` of a node. Its network is that of the host: in virtual time a supervisor emulates the socket syscalls.
 ///
-/// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the node's
-/// last start, if there was one, and a pipe. It gets the private directories, and the pipe becomes standard
+/// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the
+/// node's last start, if there was one, and a pipe. It gets the private directories, and the pipe becomes standard
 /// input.
 ///
-/// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This process
-/// may have only a part of the folders, and must end.
+/// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This
+/// process may have only a part of the directories, and must end.
 ///
 /// # Errors
 /// The master is gone.
@@ -238,7 +239,9 @@ pub fn enter_private_folders(name: &str, shared: &SharedFolders, user: Option<&N
         }
         let directories =
             mount_private_folders(files.pop(), shared, user).map_err(while_trying("mount private directories"))?;
-        user.map_or(Ok(()), become_user)?;
+        if let Some(user) = user {
+            become_user(user)?;
+        }
         Ok(directories)
     });
     match &entered {
@@ -275,8 +278,8 @@ pub(super) fn start_loopback() -> io::Result<()> {
     }
 }
 
-/// Starts the first process of the new process namespace, and waits until it has mounted `/proc`. Returns it with a socket to
-/// it.
+/// Starts the first process of the new PID namespace, and waits until it has mounted `/proc`. Returns it with a socket
+/// to it.
 fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
     let (first, mut ours) =
         spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
@@ -294,14 +297,14 @@ fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
 /// What the first process of a node sends when `/proc` is mounted.
 const MOUNTED: [u8; 1] = [1];
 
-/// Starts the first process of the new process namespace. Returns it with a socket to it.
+/// Starts the first process of the new PID namespace. Returns it with a socket to it.
 ///
 /// That process asks for a parent-death signal, and then has to check that its parent still lives. It cannot compare
-/// process numbers, because its parent is outside of its namespace. So it sends a byte when the signal is set, and
+/// pids, because its parent is outside of its namespace. So it sends a byte when the signal is set, and
 /// continues only after this process has answered.
 fn spawn_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
     if !geteuid().is_root() {
-        keep_rights_of_namespaces()?;
+        retain_capabilities()?;
     }
     let (mut ours, theirs) = UnixStream::pair()?;
     let mut command = own_command(0);
@@ -317,15 +320,16 @@ fn spawn_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
 
 /// Lets the next program keep its capabilities in the user namespace: an ordinary user would lose them at `exec`.
 /// [`run_first_process`] needs them to mount `/proc` and to limit the bounding set.
-fn keep_rights_of_namespaces() -> io::Result<()> {
+fn retain_capabilities() -> io::Result<()> {
     let own = capabilities(None)?;
     set_capabilities(None, rustix::thread::CapabilitySets { inheritable: own.permitted, ..own })?;
     configure_capability_in_ambient_set(CapabilitySet::SETPCAP, true)?;
     Ok(configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?)
 }
 
-/// Runs as the first process of a process namespace: starts the program, and tells the master how that has ended. The process
-/// keeps the namespaces alive until it is killed, since others may still connect to the node, and commands run there.
+/// Runs as the first process of a PID namespace: starts the program, and tells the master how that has ended. The
+/// process keeps the namespaces alive until it is killed, since others may still connect to the node, and commands run
+/// there.
 ///
 /// # Errors
 /// The guard is gone, the kernel refuses something, or the program cannot be started.
@@ -334,7 +338,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let mut guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     guard.write_all(&[0])?;
     guard.read_exact(&mut [0])?;
-    // The `/proc` of this machine shows the processes of another namespace.
+    // The `/proc` of the host shows the processes of another namespace.
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     if let Err(error) = mount("proc", "/proc", "proc", flags, None) {
         let error = while_trying("mount /proc")(error.into());
@@ -398,7 +402,7 @@ fn reap_orphans() -> io::Result<ExitCode> {
     }
 }
 
-/// What the log says of a program that ends well, and leaves processes.
+/// What the log says of a program that exits with 0, and leaves processes.
 pub const WENT_INTO_BACKGROUND: &str =
     "The program has ended, and has left processes. Did it go into the background? Start it in the foreground.";
 
@@ -407,20 +411,21 @@ fn has_children() -> bool {
     waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
 }
 
-/// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network namespace.
+/// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network
+/// namespace.
 fn confine_to_node() -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
     restrict_socket_families().map_err(while_trying("install the syscall filter"))
 }
 
-/// Runs a command in the namespaces of the node whose first process is `first`, and in the folder `folder`. Returns the
-/// command's exit code.
+/// Runs a command in the namespaces of the node whose first process is `first`, and in the directory `folder`. Returns
+/// the command's exit code.
 ///
 /// # Errors
 /// The node is gone, or the command cannot be started.
 pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Result<ExitCode> {
     let first = Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this pid"))?;
-    // The descriptor keeps naming this process, even if its number is used again.
+    // The descriptor keeps naming this process, even if its pid is used again.
     let first = pidfd_open(first, PidfdFlags::empty())?;
     let mut kinds = ThreadNameSpaceType::NETWORK
         | ThreadNameSpaceType::MOUNT
@@ -434,7 +439,7 @@ pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Res
     env::set_current_dir(folder)?;
     confine_to_node()?;
     let (program, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
-    // A process does not enter a process namespace itself; only its children do. So the command is a child, and this
+    // A process does not enter a PID namespace itself; only its children do. So the command is a child, and this
     // process waits for it.
     let status = Command::new(program).args(arguments).stdin(Stdio::null()).status();
     let status = status.map_err(|error| not_started(program, &error))?;

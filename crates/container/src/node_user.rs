@@ -2,7 +2,8 @@
 //!
 //! A user namespace maps the master's user to it, so it has that user's access to the files of the host.
 //!
-//! Deliberately missing: a second user. Only root could map more than one id, and then a run would depend on who starts it.
+//! Deliberately missing: a second user. Only root could map more than one id, and then a run would depend on who starts
+//! it.
 
 /// The home of a [`NodeUser`].
 pub(super) const HOME_FOLDER: &str = "/run/splitbrain/home";

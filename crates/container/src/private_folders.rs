@@ -1,12 +1,13 @@
 //! Private `/tmp`, `/run` and `/dev/shm` for a node with a network of its own. Programs keep sockets, locks and shared
-//! memory there, so without private folders nodes would interfere with each other and with programs of this machine.
+//! memory there, so without private directories nodes would interfere with each other and with programs of the host.
 //!
-//! All three are file systems in memory, which end with the run. That of `/tmp` outlives the program, as a disk does: the
-//! master keeps it for the node's next start. In `/tmp` and `/dev/shm` a node finds links to what this machine has there,
-//! since programs and their data may lie there; in `/run` it finds the empty folders in which servers create sockets.
+//! All three are file systems in memory, which end with the run. That of `/tmp` outlives the program, as a disk does:
+//! the master keeps it for the node's next start. In `/tmp` and `/dev/shm` a node finds links to what the host has
+//! there, since programs and their data may lie there; in `/run` it finds the empty directories in which servers create
+//! sockets.
 //!
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run
-//! changes that file, as it does everywhere else on this machine.
+//! changes that file, as it does everywhere else on the host.
 
 use std::ffi::{CStr, OsStr};
 use std::fs::{DirBuilder, DirEntry, File, Metadata, Permissions};
@@ -20,11 +21,11 @@ use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount
 
 use crate::node_user::{HOME_FOLDER, NodeUser};
 
-/// Where a node finds the folders of this machine that the private ones cover.
+/// Where a node finds the directories of the host that the private ones cover.
 const MACHINE: &str = "/run/splitbrain";
 
-/// Where a node in virtual time finds the folder of all nodes. The path is the same in each run, since programs write that of
-/// their data into logs and messages.
+/// Where a node in virtual time finds the directory of all nodes. The path is the same in each run, since programs
+/// write that of their data into logs and messages.
 pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 
 /// Where a node in virtual time also finds the master's working directory, whose own path differs between checkouts.
@@ -36,16 +37,16 @@ const HOME_IN_TMP: &str = ".splitbrain-home";
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
 
-/// The folders of this machine that a node with private folders has.
+/// The directories of the host that a node with private directories has.
 #[derive(Clone, Debug)]
 pub struct SharedFolders {
     /// Those that stay where they are, as absolute paths.
     pub in_place: Vec<PathBuf>,
-    /// The folder that becomes [`FOLDER_OF_NODES`].
+    /// The directory that becomes [`FOLDER_OF_NODES`].
     pub nodes: Option<PathBuf>,
 }
 
-/// Mounts private folders in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
+/// Mounts private directories in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
 /// [`PRIVATE_DIRECTORIES`], of which the first can be mounted again at the next start.
 pub(super) fn mount_private_folders(
     kept: Option<OwnedFd>,
@@ -55,7 +56,7 @@ pub(super) fn mount_private_folders(
     let here = env::current_dir();
     let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
     // A working directory that this user cannot enter has no second path.
-    let project = nodes.as_ref().and_then(|_| copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok());
+    let project = if nodes.is_some() { copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok() } else { None };
     let shared = &shared.in_place;
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);
@@ -68,14 +69,16 @@ pub(super) fn mount_private_folders(
     let kept = copy_mount(&temporary.path, OpenTreeFlags::empty())?;
     if user.is_some() {
         let home = temporary.path.join(HOME_IN_TMP);
-        [&home, Path::new(HOME_FOLDER)].into_iter().try_for_each(fs::create_dir_all)?;
+        fs::create_dir_all(&home)?;
+        fs::create_dir_all(HOME_FOLDER)?;
         attach(&copy_mount(&home, OpenTreeFlags::empty())?, Path::new(HOME_FOLDER))?;
     }
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     // A link that the program has removed since its first start stays removed.
     temporary.uncover(shared, |entry| is_first_start && !is_state_of_programs(entry))?;
-    // In `/dev/shm` files are shared memory, and stay private. Folders are data that a user keeps in memory for speed.
+    // In `/dev/shm` files are shared memory, and stay private. Directories are data that a user keeps in memory for
+    // speed.
     memory.uncover(shared, |entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))?;
     if let Some(nodes) = nodes {
         fs::create_dir_all(FOLDER_OF_NODES)?;
@@ -85,8 +88,8 @@ pub(super) fn mount_private_folders(
         fs::create_dir_all(PROJECT_FOLDER)?;
         attach(&project, Path::new(PROJECT_FOLDER))?;
     }
-    // The working directory still refers to the folder below the new mounts. Enter it again by its path, so that
-    // relative paths lead to what is mounted now. A folder that cannot be entered was no working directory before.
+    // The working directory still refers to the directory below the new mounts. Enter it again by its path, so that
+    // relative paths lead to what is mounted now. A directory that cannot be entered was no working directory before.
     let _ = here.and_then(env::set_current_dir);
     Ok(directories)
 }
@@ -95,7 +98,7 @@ pub(super) fn mount_private_folders(
 fn is_state_of_programs(entry: &DirEntry) -> bool {
     let name = entry.file_name();
     let name = name.to_string_lossy();
-    // Locks of servers and X displays, the folder of X sockets, and statistics of Java processes by their ids.
+    // Locks of servers and X displays, the directory of X sockets, and statistics of Java processes by their ids.
     name.ends_with("lock")
         || name.ends_with("-unix")
         || name.starts_with("hsperfdata_")
@@ -103,9 +106,9 @@ fn is_state_of_programs(entry: &DirEntry) -> bool {
 }
 
 /// Returns whether an entry of a node's private `/tmp` or `/dev/shm` is a link or a mount that leads to the entry of
-/// this machine with the same name. `folder` is the path of the private folder, without symbolic links.
+/// the host with the same name. `folder` is the path of the private directory, without symbolic links.
 pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
-    let original = place_of_covered(folder).join(entry.file_name());
+    let original = host_directory_of(folder).join(entry.file_name());
     let identity = |file: io::Result<Metadata>| file.ok().map(|file| (file.dev(), file.ino()));
     match entry.file_type() {
         Ok(kind) if kind.is_symlink() => fs::read_link(entry.path()).is_ok_and(|target| target == original),
@@ -116,16 +119,16 @@ pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
     }
 }
 
-/// Returns where a node finds the folder of this machine that its private `folder` covers.
-fn place_of_covered(folder: &Path) -> PathBuf {
+/// Returns where a node finds the directory of the host that its private `folder` covers.
+fn host_directory_of(folder: &Path) -> PathBuf {
     Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
 }
 
-/// A folder of this machine over which a private one is mounted.
+/// A directory of the host over which a private one is mounted.
 struct CoveredFolder {
     /// Its path without symbolic links.
     path: PathBuf,
-    /// The folder with everything that is mounted below it.
+    /// The directory with everything that is mounted below it.
     machine: OwnedFd,
 }
 
@@ -136,14 +139,14 @@ impl CoveredFolder {
         Ok(Self { path, machine })
     }
 
-    /// Mounts the entries with shared folders at their own places, and links the others that `is_linked` chooses.
+    /// Mounts the entries with shared directories at their own places, and links the others that `is_linked` chooses.
     fn uncover(&self, shared: &[PathBuf], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
         let below: Vec<_> = shared.iter().filter_map(|folder| folder.strip_prefix(&self.path).ok()).collect();
         if below.contains(&Path::new("")) {
-            // All of the folder is shared.
+            // All of the directory is shared.
             return attach(&self.machine, &self.path);
         }
-        let machine = place_of_covered(&self.path);
+        let machine = host_directory_of(&self.path);
         fs::create_dir_all(&machine)?;
         attach(&self.machine, &machine)?;
         for name in below.iter().filter_map(|folder| folder.iter().next()) {
@@ -165,7 +168,7 @@ impl CoveredFolder {
     }
 }
 
-/// Mounts an empty `/run`, with the folders and links that this machine has there.
+/// Mounts an empty `/run`, with the directories and links that the host has there.
 fn mount_run_folder(user: Option<&NodeUser>) -> io::Result<()> {
     let run = fs::canonicalize("/run")?;
     let device = fs::metadata(&run)?.dev();
@@ -190,9 +193,9 @@ fn mount_run_folder(user: Option<&NodeUser>) -> io::Result<()> {
             None => {}
         }
     }
-    // Permissions are set last, because nothing can be created in a folder that is read-only.
+    // Permissions are set last, because nothing can be created in a directory that is read-only.
     for (_, metadata, path) in found.iter().filter(|(_, metadata, _)| metadata.is_dir()) {
-        // An ordinary user cannot give folders away, and owns all of them. So does the only user of a node.
+        // An ordinary user cannot give directories away, and owns all of them. So does the only user of a node.
         if user.is_none() {
             let _ = chown(path, Some(metadata.uid()), Some(metadata.gid()));
         }

@@ -92,7 +92,7 @@ pub(super) fn end_children(spared: &BTreeSet<i32>) {
         if killed.is_empty() && !(refused.is_empty() && spared.is_empty()) {
             return;
         }
-        // Reap the youngest first: the first process of a process namespace, which is older, ends only after all others
+        // Reap the youngest first: the first process of a PID namespace, which is older, ends only after all others
         // there are reaped.
         for child in killed.into_iter().rev() {
             // This returns soon, because SIGKILL was sent. An error means that the child was reaped already.
@@ -101,10 +101,10 @@ pub(super) fn end_children(spared: &BTreeSet<i32>) {
     }
 }
 
-/// Reaps the children that have ended, except `child`, whose number stays its own until it is reaped.
+/// Reaps the children that have ended, except `child`, whose pid stays its own until it is reaped.
 pub(super) fn reap_all_but(child: Pid) {
-    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    while let Some(ended) = waitid(Id::All, look).ok().and_then(|status| status.pid()) {
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    while let Some(ended) = waitid(Id::All, peek).ok().and_then(|status| status.pid()) {
         // `waitid` would return `child` again and again. Others behind it are reaped at the end of the guard.
         if ended == child || waitpid(ended, Some(WaitPidFlag::WNOHANG)).is_err() {
             return;
@@ -121,8 +121,8 @@ pub(super) fn exit_status(child: Pid, options: WaitOptions) -> io::Result<Option
 
 /// Returns whether this process has no children. This is the usual case, and spares the scan of all processes.
 fn is_childless() -> bool {
-    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    waitid(Id::All, look) == Err(Errno::ECHILD)
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    waitid(Id::All, peek) == Err(Errno::ECHILD)
 }
 
 /// Returns the processes whose parent is this one, while it reads `/proc`.
@@ -133,7 +133,7 @@ fn children() -> impl Iterator<Item = i32> {
     folders.filter_map(move |folder| {
         let process = folder.file_name().to_str()?.parse().ok()?;
         let stat = fs::read_to_string(folder.path().join("stat")).ok()?;
-        // The second field is the program's name in parentheses, and may itself contain blanks and parentheses. The
+        // The second field is the program's name in parentheses, and may itself contain spaces and parentheses. The
         // state and the parent follow.
         let parent = stat.rsplit_once(')')?.1.split_whitespace().nth(1)?;
         (parent == own).then_some(process)

@@ -1,6 +1,6 @@
 //! Forwards connections from a node with a network of its own to services outside of the run.
 //!
-//! The relay is a process in the network of this machine. For each service the node's guard opens a listening socket in
+//! The relay is a process in the network of the host. For each service the node's guard opens a listening socket in
 //! the node's network, and sends it to the relay. The relay accepts connections there, and connects each of them with
 //! the service.
 
@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub struct RelayRoute {
     /// The address in the node's own loopback network.
     pub from: SocketAddrV4,
-    /// The host and the port of the service, as this machine resolves them.
+    /// The host and the port of the service, as the host resolves them.
     pub to: (String, u16),
 }
 
@@ -68,10 +68,11 @@ impl RelayHandle {
 
     /// Opens the listening sockets in the current network namespace of this process, and sends them to the relay.
     pub fn open(&self) -> io::Result<()> {
-        self.routes.iter().try_for_each(|route| {
+        for route in &self.routes {
             let listener = TcpListener::bind(route.from)?;
-            send_descriptors(&self.socket, &[listener.as_fd()], &[0])
-        })
+            send_descriptors(&self.socket, &[listener.as_fd()], &[0])?;
+        }
+        Ok(())
     }
 }
 

@@ -21,8 +21,8 @@ const ARM: u32 = 0x4000_0028;
 /// The bit that marks a syscall of the x32 ABI.
 const X32: u32 = 0x4000_0000;
 
-/// Makes `socket` and `socketpair` fail with `EAFNOSUPPORT` for other than the confined families, in this process and in
-/// every program that it starts.
+/// Makes `socket` and `socketpair` fail with `EAFNOSUPPORT` for other than the confined families, in this process and
+/// in every program that it starts.
 ///
 /// # Errors
 /// The kernel refuses the filter.
@@ -57,7 +57,8 @@ fn syscalls([socket, socketpair]: [u32; 2]) -> BpfProgram {
     .concat()
 }
 
-/// Returns the filter for `socketcall` of i386. The family is in memory, which a filter cannot read, so all are refused.
+/// Returns the filter for `socketcall` of i386. The family is in memory, which a filter cannot read, so all are
+/// refused.
 fn socketcall() -> BpfProgram {
     const SOCKETCALL: u32 = 102;
     const SOCKET_AND_SOCKETPAIR: [u32; 2] = [1, 8];

@@ -159,7 +159,9 @@ impl FileLog {
 
     /// Writeback saves whole pages, and so what a failed sync has left in them.
     pub fn save_dropped(&mut self, range: Range<u64>) {
-        split(range, PAGE_BYTES).for_each(|piece| drop(self.dropped.remove(&(piece.start / PAGE_BYTES))));
+        for piece in split(range, PAGE_BYTES) {
+            self.dropped.remove(&(piece.start / PAGE_BYTES));
+        }
     }
 
     fn cut_dropped(&mut self, length: u64) {

@@ -328,7 +328,8 @@ impl UndoLog {
     fn copy_before_removal(&mut self, path: &Path, file: &Metadata) -> io::Result<(HostInode, Option<DeletedFile>)> {
         let id = self.id_of(file);
         self.find_stores(id, &WHOLE_FILE);
-        Ok((HostInode::of(file), (!file.is_dir()).then(|| DeletedFile::copy(path, file, self.limit)).transpose()?))
+        let copy = if file.is_dir() { None } else { Some(DeletedFile::copy(path, file, self.limit)?) };
+        Ok((HostInode::of(file), copy))
     }
 
     fn read_old(&mut self, path: &Path, file: &Metadata, range: Range<u64>) -> io::Result<(FileId, Pages)> {
@@ -348,17 +349,25 @@ impl UndoLog {
     /// [is mapped](UndoLog::is_mapped).
     pub fn record(&mut self, change: PreparedChange, label: CallLabel) {
         match change.0 {
-            Prepared::Edits(id, edits) => edits.into_iter().for_each(|edit| self.record_edit(id, edit, &label)),
+            Prepared::Edits(id, edits) => {
+                for edit in edits {
+                    self.record_edit(id, edit, &label);
+                }
+            }
             Prepared::Truncation(id, inode, edit) => {
                 self.truncated.insert(id, inode);
                 self.record_edit(id, edit, &label);
             }
             Prepared::Name { change, created, deleted } => {
-                created.iter().filter_map(|path| fs::symlink_metadata(path).ok()).for_each(|file| self.forget(&file));
+                for file in created.iter().filter_map(|path| fs::symlink_metadata(path).ok()) {
+                    self.forget(&file);
+                }
                 if let Some(Removed::File(id)) = change.removed() {
                     *self.removals.entry(*id).or_default() += 1;
                 }
-                deleted.into_iter().for_each(|(inode, copy)| self.note_removal(inode, copy));
+                if let Some((inode, copy)) = deleted {
+                    self.note_removal(inode, copy);
+                }
                 let position = self.last_position.take_next();
                 self.push_name(position, change, label);
             }
@@ -591,7 +600,9 @@ impl UndoLog {
                 (_, Some(Removed::Directory(..)) | None) => {}
             }
         }
-        last_resizes.into_iter().for_each(|(id, last)| self.change_file(id, |log| log.sync_length(last)));
+        for (id, last) in last_resizes {
+            self.change_file(id, |log| log.sync_length(last));
+        }
     }
 
     fn note_durable_removal(&mut self, id: FileId) {

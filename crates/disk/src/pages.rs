@@ -137,6 +137,9 @@ impl Pages {
 
     /// Writes the pieces into a file that has zeros in between.
     pub fn write_to(&self, file: &File) -> io::Result<()> {
-        self.0.iter().try_for_each(|(offset, piece)| file.write_all_at(piece, *offset))
+        for (offset, piece) in &self.0 {
+            file.write_all_at(piece, *offset)?;
+        }
+        Ok(())
     }
 }

@@ -88,7 +88,9 @@ impl UndoLog {
         };
         let operation = match change {
             NameChange::Create(slot) => {
-                path(tree, slot).map_or(Ok(()), |path| tree.remove(&path))?;
+                if let Some(path) = path(tree, slot) {
+                    tree.remove(&path)?;
+                }
                 DiskOperation::Create
             }
             NameChange::Remove(slot, removed) => restore(tree, slot, removed).map(|()| DiskOperation::Remove)?,
@@ -98,11 +100,15 @@ impl UndoLog {
                     (Some(now), None) => tree.remove(&now)?,
                     (None, _) => {}
                 }
-                replaced.as_ref().map_or(Ok(()), |replaced| restore(tree, to, replaced))?;
+                if let Some(replaced) = replaced {
+                    restore(tree, to, replaced)?;
+                }
                 DiskOperation::Rename
             }
             NameChange::Exchange(first, second) => {
-                path(tree, first).zip(path(tree, second)).map_or(Ok(()), |(one, other)| tree.exchange(&one, &other))?;
+                if let (Some(one), Some(other)) = (path(tree, first), path(tree, second)) {
+                    tree.exchange(&one, &other)?;
+                }
                 DiskOperation::Rename
             }
             NameChange::Resize(_) | NameChange::Flush(_) => return Ok(None),
@@ -131,7 +137,7 @@ struct LostWrite {
 
 impl FileUndo {
     fn apply(mut self, mut log: FileLog, tearing: Option<Draw>) -> io::Result<Vec<(Position, DiskLoss)>> {
-        let tearing = tearing.filter(|_| self.file.is_some());
+        let tearing = if self.file.is_some() { tearing } else { None };
         if let (Some(draw), DiskModel::Posix) = (tearing, self.model) {
             let resizes: Vec<_> = log.edits.iter().filter(|edit| edit.is_resize()).map(|edit| edit.position).collect();
             log.sync_length(last_surviving_resize(&resizes, draw));
@@ -141,7 +147,9 @@ impl FileUndo {
         let first_resize = writes.iter().position(Edit::is_resize).unwrap_or(writes.len());
         for edit in writes.drain(first_resize..).rev() {
             self.undo_whole(&edit)?;
-            if let Some(call) = edit.call.filter(|_| edit.is_resize()) {
+            if let Some(call) = edit.call
+                && edit.is_resize()
+            {
                 losses.push((edit.position, loss_of_call(DiskOperation::Resize, log.path.clone(), call)));
             }
         }
@@ -206,7 +214,10 @@ impl FileUndo {
 
     fn restore(&self, edit: &Edit, range: Range<u64>) -> io::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
-        split(range, PAGE_BYTES).try_for_each(|piece| file.write_all_at(&edit.old.bytes(&piece), piece.start))
+        for piece in split(range, PAGE_BYTES) {
+            file.write_all_at(&edit.old.bytes(&piece), piece.start)?;
+        }
+        Ok(())
     }
 
     fn note_lost(&mut self, edit: &Edit, bytes: u64) {

@@ -158,10 +158,9 @@ impl Reference {
     }
 
     fn sync_names(&mut self) {
-        self.history
-            .iter()
-            .filter_map(|(_, resize)| *resize)
-            .for_each(|(file, length)| self.durable[file].resize(length, 0));
+        for (file, length) in self.history.iter().filter_map(|(_, resize)| *resize) {
+            self.durable[file].resize(length, 0);
+        }
         self.history = vec![(self.names().clone(), None)];
     }
 
@@ -282,12 +281,16 @@ fn run_program_on(mut disk: Disk, seed: u64, other_syncs: bool) -> (Disk, Refere
             (0, _) => {
                 disk.sync_target(SyncTarget::Everything);
                 reference.sync_names();
-                (0..reference.durable.len()).for_each(|file| reference.sync_data(file));
+                for file in 0..reference.durable.len() {
+                    reference.sync_data(file);
+                }
             }
             (1..6, Some(file)) if other_syncs => {
                 disk.sync(name);
                 reference.sync_names();
-                file.into_iter().for_each(|file| reference.sync_data(file));
+                if let Some(file) = file {
+                    reference.sync_data(file);
+                }
             }
             (6, _) => {
                 // The reference does not know that closing flushes a truncated file.
@@ -336,7 +339,9 @@ fn a_torn_posix_disk_invents_nothing_and_keeps_what_was_synced_with_its_director
     for seed in 0..SEEDS {
         let (mut disk, _) = run_program(DiskModel::Posix, seed, true);
         let kept = disk.content().into_iter().rfind(|(_, content)| content.is_some());
-        kept.iter().flat_map(|(path, _)| path.ancestors()).for_each(|path| disk.sync(path.to_str().unwrap()));
+        for path in kept.iter().flat_map(|(path, _)| path.ancestors()) {
+            disk.sync(path.to_str().unwrap());
+        }
         let lost = disk.crash(Some(Draw::of(seed)));
         assert!(
             kept.is_none_or(|(path, content)| disk.content().get(&path) == Some(&content)),
@@ -424,7 +429,9 @@ fn after_a_failed_sync_only_pages_that_are_written_again_are_saved() {
 fn the_oldest_changes_beyond_the_bound_count_as_written_back() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"");
     disk.log.limit = 8 * 4_096;
-    (0..100).for_each(|offset| disk.write("a", offset, b"x"));
+    for offset in 0..100 {
+        disk.write("a", offset, b"x");
+    }
     disk.crash(None);
     assert!((90..=92).contains(&disk.read("a").len()), "{} bytes are left", disk.read("a").len());
 

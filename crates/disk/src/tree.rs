@@ -75,7 +75,7 @@ impl DeletedFile {
             } else {
                 Pages::default()
             },
-            link_target: file.is_symlink().then(|| fs::read_link(path)).transpose()?.map(Into::into),
+            link_target: if file.is_symlink() { Some(fs::read_link(path)?.into()) } else { None },
         })
     }
 }
@@ -184,10 +184,15 @@ impl Tree {
             }
         };
         if moves.iter().any(|(.., file)| file.is_dir()) {
-            return self.paths.values_mut().flatten().for_each(follow);
+            for path in self.paths.values_mut().flatten() {
+                follow(path);
+            }
+            return;
         }
         for id in moves.iter().filter_map(|(.., file)| self.ids.get(&HostInode::of(file))) {
-            self.paths.get_mut(id).into_iter().flatten().for_each(follow);
+            for path in self.paths.get_mut(id).into_iter().flatten() {
+                follow(path);
+            }
         }
     }
 
@@ -221,10 +226,9 @@ impl Tree {
     fn note_restored(&mut self, id: FileId, path: &Path, attributes: &Attributes) -> io::Result<()> {
         // Only root's programs can have had another owner.
         let _ = lchown(path, Some(attributes.owner.0), Some(attributes.owner.1));
-        attributes
-            .extended
-            .iter()
-            .try_for_each(|(name, value)| lsetxattr(path, &name[..], value, XattrFlags::empty()))?;
+        for (name, value) in &attributes.extended {
+            lsetxattr(path, &name[..], value, XattrFlags::empty())?;
+        }
         let file = fs::symlink_metadata(path)?;
         if !file.is_symlink() {
             self.modes.insert(id, attributes.mode);
@@ -242,8 +246,12 @@ impl Tree {
         let mut modes: Vec<_> = self.modes.iter().filter_map(|(id, mode)| Some((self.path_of(*id)?, *mode))).collect();
         // A directory may lose the permission to reach what is below it.
         modes.sort_unstable();
-        modes.into_iter().rev().try_for_each(|(path, mode)| set_mode(path, mode))?;
-        self.other_modes.iter().try_for_each(|(file, mode)| file.set_permissions(Permissions::from_mode(*mode)))?;
+        for (path, mode) in modes.into_iter().rev() {
+            set_mode(path, mode)?;
+        }
+        for (file, mode) in &self.other_modes {
+            file.set_permissions(Permissions::from_mode(*mode))?;
+        }
         Ok(restored)
     }
 }

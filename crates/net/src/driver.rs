@@ -48,13 +48,17 @@ impl Stack {
 
     /// Takes a packet from another machine.
     pub fn receive_packet(&mut self, bytes: &[u8]) {
-        decode(bytes).into_iter().for_each(|packet| self.receive(packet));
+        if let Some(packet) = decode(bytes) {
+            self.receive(packet);
+        }
     }
 
     /// Takes a packet from another node, which may be on the same machine.
     pub fn receive_packet_from(&mut self, sender: Hop, bytes: &[u8]) {
         let hop = self.routes.is_shared.then_some(sender);
-        decode(bytes).into_iter().for_each(|packet| self.receive(NetPacket { hop, ..packet }));
+        if let Some(packet) = decode(bytes) {
+            self.receive(NetPacket { hop, ..packet });
+        }
     }
 
     fn receive(&mut self, packet: NetPacket) {
@@ -172,7 +176,11 @@ impl Stack {
             (has_data, READABLE | PollFlags::PRI),
             (has_room, WRITABLE),
         ];
-        causes.into_iter().filter(|(applies, _)| *applies).for_each(|(_, events)| self.wake(id, events));
+        for (applies, events) in causes {
+            if applies {
+                self.wake(id, events);
+            }
+        }
         self.reschedule(id);
         if before.state == TcpState::SynReceived && after.state != TcpState::SynReceived {
             self.on_handshake_end(id);
@@ -213,7 +221,9 @@ impl Stack {
         };
         let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
         let times = [connection.deadline(options), connection.expiry(context)];
-        if let Some(shared) = self.shared.as_mut().filter(|_| scheduled[1] != times[1]) {
+        if let Some(shared) = &mut self.shared
+            && scheduled[1] != times[1]
+        {
             shared.changed.insert(id);
         }
         for ((timers, old), new) in [&mut self.deadlines, &mut self.expiries]

@@ -81,7 +81,9 @@ impl Stack {
         let Some(Listener { queue, half_open, .. }) = self.sockets[id].listener.take() else { return };
         self.release_port(id);
         self.have_listeners_changed = true;
-        half_open.into_iter().for_each(|child| self.discard_connection(child));
+        for child in half_open {
+            self.discard_connection(child);
+        }
         for child in queue {
             self.disconnect_stream(child);
             self.sockets.by_id.remove(&child);
@@ -89,11 +91,12 @@ impl Stack {
     }
 
     pub(crate) fn on_segment_without_connection(&mut self, packet: &NetPacket, segment: &TcpSegment) {
-        match self.receiver_of(SocketProtocol::Tcp, packet).filter(|_| segment.is_opening()) {
-            Some(id) => self.on_syn(id, packet, segment),
-            None => {
-                segment.rejection().into_iter().for_each(|reset| self.transmit(packet.reply(PacketBody::Tcp(reset))));
-            }
+        if segment.is_opening()
+            && let Some(id) = self.receiver_of(SocketProtocol::Tcp, packet)
+        {
+            self.on_syn(id, packet, segment);
+        } else if let Some(reset) = segment.rejection() {
+            self.transmit(packet.reply(PacketBody::Tcp(reset)));
         }
     }
 
@@ -107,7 +110,9 @@ impl Stack {
         connection.enter(TcpState::SynReceived, self.now);
         let child = self.sockets[id].offspring([packet.destination, packet.source], connection);
         let child = self.add_connection(Socket { parent: Some(id), hop: packet.hop, ..child });
-        self.sockets[id].listener.iter_mut().for_each(|listener| listener.half_open.extend([child]));
+        if let Some(listener) = &mut self.sockets[id].listener {
+            listener.half_open.insert(child);
+        }
         self.drive(child, |connection, context| connection.on_syn(syn, context));
     }
 

@@ -94,7 +94,7 @@ impl Stack {
         let is_reply = sender.transport == SocketProtocol::Udp && sender.is_port_fixed && !recipient.is_port_fixed;
         let service = if is_reply { packet.source } else { packet.destination };
         let hop = recipient.owner.map(|owner| Hop { node: owner.node, service_port: service.port() });
-        hop.filter(|_| self.routes.is_local(packet.destination.ip()))
+        if self.routes.is_local(packet.destination.ip()) { hop } else { None }
     }
 
     /// Returns the ways to all other nodes that have a socket for a broadcast or multicast.
@@ -161,7 +161,9 @@ mod tests {
     }
 
     fn tell(from: &mut Stack, to: &mut Stack) {
-        from.take_port_changes().iter().for_each(|change| to.apply_port_change(change));
+        for change in &from.take_port_changes() {
+            to.apply_port_change(change);
+        }
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl Routes {
         let leaves = !self.is_local(to) && !self.is_group(to);
         if leaves && self.is_shared {
             let from = from.unwrap_or_else(|| self.address_of(Device::Loopback, to));
-            return Some([from, to]).filter(|_| from.is_ipv4() == to.is_ipv4()).ok_or(Errno::NETUNREACH);
+            return if from.is_ipv4() == to.is_ipv4() { Ok([from, to]) } else { Err(Errno::NETUNREACH) };
         }
         match from.unwrap_or_else(|| self.address_of(device.unwrap_or(Device::of(to)), to)) {
             from if from.is_ipv4() != to.is_ipv4() || !self.is_local(from) => Err(Errno::NETUNREACH),

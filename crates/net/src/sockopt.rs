@@ -162,7 +162,8 @@ impl Socket {
                 self.options.set(option, number & !3);
             }
             (SOL_SOCKET, libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS) => {
-                [option::TIMESTAMP, option::TIMESTAMP_NANOSECONDS].into_iter().for_each(|it| self.options.set(it, 0));
+                self.options.set(option::TIMESTAMP, 0);
+                self.options.set(option::TIMESTAMP_NANOSECONDS, 0);
                 self.options.set(option, number);
             }
             _ => self.options.set(option, number),
@@ -249,7 +250,9 @@ impl Socket {
                 (144, 4, sender.unsent()),                                          // tcpi_notsent_bytes
                 (148, 4, round_trip.minimum / MICROSECOND),                         // tcpi_min_rtt
             ];
-            fields.into_iter().for_each(|(offset, size, value)| put(offset, size, value));
+            for (offset, size, value) in fields {
+                put(offset, size, value);
+            }
         }
         bytes
     }

@@ -72,7 +72,9 @@ impl Stack {
         }
         let to = SocketAddr::new(to_ip, to.port());
         let from = SocketAddr::new(from, self.port_for_connection(id, from, to).ok_or(Errno::ADDRNOTAVAIL)?);
-        self.connections.get(&[from, to]).copied().into_iter().for_each(|old| self.discard_connection(old));
+        if let Some(old) = self.connections.get(&[from, to]).copied() {
+            self.discard_connection(old);
+        }
         let payload = PacketBody::Tcp(TcpSegment::default());
         let hop =
             self.hop_of(id, &NetPacket { source: from, destination: to, marks: Marks::default(), payload, hop: None });
@@ -100,7 +102,7 @@ impl Stack {
         // A UDP socket that has connected over IPv6 may still use IPv4.
         let from =
             if to.is_ipv4() && socket.local.is_ipv6() { Ipv4Addr::UNSPECIFIED.into() } else { socket.local.ip() };
-        let device = socket.options.device.or(socket.options.multicast_device.filter(|_| to.is_multicast()));
+        let device = socket.options.device.or(if to.is_multicast() { socket.options.multicast_device } else { None });
         self.routes.route(from, device, to)
     }
 
@@ -193,7 +195,10 @@ impl Stack {
         if socket.error.is_some() || !state.is_handshake() && (!state.is_open() || socket.is_write_shut) {
             return if request.is_continued { Ok(0) } else { Err(socket.error.take().unwrap_or(Errno::PIPE)) };
         }
-        let connection = socket.connection.as_ref().filter(|_| state.is_open()).ok_or(Errno::AGAIN)?;
+        if !state.is_open() {
+            return Err(Errno::AGAIN);
+        }
+        let connection = socket.connection.as_ref().ok_or(Errno::AGAIN)?;
         let length = request.length.min(connection.send_room(&socket.options) as usize);
         *socket.awaits_room.get_mut() |= length < request.length;
         let data = match length {
@@ -230,7 +235,10 @@ impl Stack {
             _ => {}
         }
         let (had_data, Portion { skipped, length, is_at_mark }) = (socket.unread() > 0, socket.portion_for(request));
-        if let Some(connection) = socket.connection.as_mut().filter(|_| length > 0 && !request.has(libc::MSG_TRUNC)) {
+        if let Some(connection) = &mut socket.connection
+            && length > 0
+            && !request.has(libc::MSG_TRUNC)
+        {
             store(&connection.receiver.unread_data()[skipped..][..length])?;
         }
         if request.consumes() && skipped + length > 0 {
@@ -295,7 +303,10 @@ impl Socket {
         request: &ReadRequest,
         store: impl FnOnce(&[u8]) -> Result<(), Errno>,
     ) -> Result<ReadResult, Errno> {
-        let connection = self.connection.as_mut().filter(|_| !self.options.is_on(URGENT_INLINE)).ok_or(Errno::INVAL)?;
+        if self.options.is_on(URGENT_INLINE) {
+            return Err(Errno::INVAL);
+        }
+        let connection = self.connection.as_mut().ok_or(Errno::INVAL)?;
         let was_reset = connection.state == TcpState::Closed && !connection.receiver.has_ended();
         let (_, byte) = connection.receiver.urgent.as_mut().ok_or(Errno::INVAL)?;
         let value = match *byte {
@@ -316,7 +327,10 @@ impl Socket {
 
     /// Returns the result of `FIONREAD`.
     pub(crate) fn readable_bytes(&self) -> u64 {
-        self.distance_to_mark().filter(|_| !self.options.is_on(URGENT_INLINE)).unwrap_or(u64::MAX).min(self.unread())
+        match self.distance_to_mark() {
+            Some(distance) if !self.options.is_on(URGENT_INLINE) => distance.min(self.unread()),
+            _ => self.unread(),
+        }
     }
 
     /// Returns whether the data reaches `SO_RCVLOWAT`, or fills so much of the buffer that no more will come.

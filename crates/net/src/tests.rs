@@ -75,7 +75,9 @@ impl World {
         let next =
             self.stacks.iter().filter_map(Stack::next_deadline).chain(arrival).min().filter(|next| *next <= limit);
         self.now = self.now.max(next.unwrap_or(limit));
-        self.stacks.iter_mut().for_each(|stack| stack.advance(self.now, 0));
+        for stack in &mut self.stacks {
+            stack.advance(self.now, 0);
+        }
         if let Some((node, packet)) = self.link.first_entry().filter(|it| it.key().0 <= self.now).map(|it| it.remove())
         {
             self.stacks[node].receive_packet(&packet);
@@ -186,11 +188,15 @@ proptest! {
     ) {
         let mut world = World::new(seed);
         let sockets = world.connect();
-        [CLIENT, SERVER].into_iter().for_each(|node| world.set(node, sockets[node], &options));
+        for node in [CLIENT, SERVER] {
+            world.set(node, sockets[node], &options);
+        }
         world = World { loss_percent, duplicate_percent, jitter: 1 + jitter_ms * MILLISECOND, ..world };
         let streams = lengths.map(|length| (0..length).map(|at| (at % 251 + at / 251) as u8).collect::<Vec<_>>());
         prop_assert!(world.exchange(sockets, [&streams[0], &streams[1]]) == streams);
-        [CLIENT, SERVER].into_iter().for_each(|node| world.stacks[node].close(sockets[node]));
+        for node in [CLIENT, SERVER] {
+            world.stacks[node].close(sockets[node]);
+        }
         world.wait(1_000 * SECOND);
         for stack in &world.stacks {
             prop_assert!(stack.sockets.by_id.is_empty() && stack.ports.is_empty() && stack.connections.is_empty());
@@ -393,7 +399,9 @@ fn a_full_receive_buffer_drops_datagrams() {
     let [sender, receiver] = [CLIENT, SERVER].map(|node| world.stacks[node].open(SocketProtocol::Udp, Family::V4));
     world.stacks[SERVER].bind(receiver, &name_of(SERVER, 53)).unwrap();
     world.stacks[CLIENT].connect(sender, &name_of(SERVER, 53)).unwrap();
-    (0..1_000).for_each(|_| assert_eq!(world.write(CLIENT, sender, b"x"), Ok(1)));
+    for _ in 0..1_000 {
+        assert_eq!(world.write(CLIENT, sender, b"x"), Ok(1));
+    }
     world.wait(SECOND);
     assert_eq!(std::iter::from_fn(|| world.read(SERVER, receiver, 9).ok()).count(), 277);
 }

@@ -55,7 +55,9 @@ impl<T: Plain, const N: usize> Plain for [T; N] {
     }
 
     fn encode(&self, bytes: &mut Vec<u8>) {
-        self.iter().for_each(|element| element.encode(bytes));
+        for element in self {
+            element.encode(bytes);
+        }
     }
 }
 

@@ -306,7 +306,9 @@ mod tests {
         assert_eq!(clock.read(ClockId::REALTIME), (EPOCH_SECONDS + 11) * SECOND);
         assert_eq!(clock.read(ClockId::MONOTONIC), 1_001 * SECOND);
         let mut deadlines = [5 * SECOND, 30 * SECOND];
-        deadlines.iter_mut().for_each(|deadline| jump.shift(deadline));
+        for deadline in &mut deadlines {
+            jump.shift(deadline);
+        }
         assert_eq!(deadlines, [SECOND, 20 * SECOND]);
         assert_eq!(clock.jump_to(1_000 * SECOND).unwrap_err(), Errno::INVAL);
     }

@@ -50,7 +50,9 @@ impl Supervisor {
             }
         }
         self.cpu_timers.retain(|timer| timer.setting.value > 0);
-        expired.into_iter().for_each(|target| self.signal_expiry(target));
+        for target in expired {
+            self.signal_expiry(target);
+        }
     }
 
     /// Returns the setting of a timer, if it is armed on a CPU clock.

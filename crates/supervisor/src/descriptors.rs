@@ -98,7 +98,9 @@ impl DescriptorTable {
     pub fn forget(&self, fds: RangeInclusive<Fd>) {
         let mut entries = self.0.borrow_mut();
         let closed: Vec<_> = entries.range(fds).map(|(fd, _)| *fd).collect();
-        closed.iter().for_each(|fd| drop(entries.remove(fd)));
+        for fd in &closed {
+            entries.remove(fd);
+        }
     }
 
     pub fn entries(&self) -> Vec<Rc<Descriptor>> {

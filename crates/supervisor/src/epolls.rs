@@ -149,7 +149,9 @@ impl Epolls {
         let closed: Vec<_> = self.instances.keys().filter(|id| !open.contains(id)).copied().collect();
         for id in closed {
             let keys: Vec<_> = self.instances.get(&id).into_iter().flat_map(|it| it.entries.keys()).copied().collect();
-            keys.into_iter().for_each(|key| self.delete(id, key).expect("the entry exists"));
+            for key in keys {
+                self.delete(id, key).expect("the entry exists");
+            }
             self.forget(EpollMember::Instance(id));
         }
         self.open_at_last_sweep = self.instances.len();
@@ -207,7 +209,8 @@ impl Epolls {
     /// Returns up to `room` events. They count as reported only if `report` succeeds.
     pub fn take_events(
         &mut self,
-        (id, stack): (EpollId, &Stack),
+        id: EpollId,
+        stack: &Stack,
         room: usize,
         report: impl FnOnce(&[EpollEvent]) -> Result<(), Errno>,
     ) -> Result<Vec<EpollEvent>, Errno> {

@@ -59,7 +59,7 @@ impl Supervisor {
             // The launcher reads the TSC an unpredictable number of times, which must leave no trace.
             let has_execed = process.has_execed();
             let tsc = if has_execed { self.clock.tick_tsc() } else { self.clock.last_tsc() };
-            pause = has_execed.then(|| self.pace_tsc_polling(tid)).flatten();
+            pause = if has_execed { self.pace_tsc_polling(tid) } else { None };
             (registers.rax, registers.rdx) = (tsc & 0xffff_ffff, tsc >> 32);
             self.count_stop(tid, STOP_COST);
         }

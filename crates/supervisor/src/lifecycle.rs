@@ -64,7 +64,7 @@ impl Supervisor {
         }
         self.make_runnable(tid, Resume::Continue);
         if event == libc::PTRACE_EVENT_VFORK {
-            self.block(creator, syscall, Stop::SyscallExit, (WaitReason::Vfork { child: pid }, None));
+            self.block(creator, syscall, Stop::SyscallExit, WaitReason::Vfork { child: pid }, None);
             return Ok(None);
         }
         Ok(Some(return_from_clone(syscall, virtual_tid)))
@@ -167,9 +167,9 @@ impl Supervisor {
         self.tasks[pid].descriptors = Rc::default();
         self.on_command_exit(pid, &end);
         self.has_closed_fds = self.network.is_some();
-        [Channel::Anything, Channel::Ipc, Channel::FileSystem]
-            .iter()
-            .for_each(|channel| self.tasks.waiters.notify(channel));
+        for channel in &[Channel::Anything, Channel::Ipc, Channel::FileSystem] {
+            self.tasks.waiters.notify(channel);
+        }
         self.kernel_signals.note_exit();
         self.release_vfork_parent(pid);
         // Its timerfds may be open in other processes.

@@ -96,15 +96,15 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let line = line?;
         let Line { src, dest, now, step, date, body } = serde_json::from_str(&line)?;
         let Some(step) = step else {
-            match src {
-                DISK => {
-                    supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
+            let events = match src {
+                DISK => supervisor.on_disk_order(serde_json::from_str(body.get())?),
+                PORTS => supervisor.on_port_order(serde_json::from_str(body.get())?),
+                _ => {
+                    output.reject_query(body)?;
+                    Vec::new()
                 }
-                PORTS => {
-                    supervisor.on_port_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
-                }
-                _ => output.reject_query(body)?,
-            }
+            };
+            output.events(events);
             output.send()?;
             continue;
         };
@@ -120,12 +120,12 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         }
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
-        calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
+        output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
-        observations.for_each(|it| output.event(&SupervisorEvent::Observed(it)));
+        output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
         if supervisor.has_lost_power() {
             output.take_partial_line();
@@ -158,7 +158,9 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
                 return output.report_unsupported(&what);
             }
             Some(end) => {
-                supervisor.disk.as_mut().map_or(Ok(()), |disk| disk.save(supervisor.clock.now()))?;
+                if let Some(disk) = &mut supervisor.disk {
+                    disk.save(supervisor.clock.now())?;
+                }
                 return output.end(end);
             }
         }
@@ -196,8 +198,11 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.clock.advance_to(node.now * MICROSECOND);
     supervisor.adopt_files(&node.file_times);
     supervisor.disk = node.disk.clone().map(|config| Disk::open(*name, config, rng_seed.named("disk"))).transpose()?;
-    let start = (*incarnation, Time(node.now));
-    supervisor.stalls = node.threads.as_ref().map(|plan| Stalls::new(*name, plan, rng_seed.named("threads"), start));
+
+    supervisor.stalls = node
+        .threads
+        .as_ref()
+        .map(|plan| Stalls::new(*name, plan, rng_seed.named("threads"), *incarnation, Time(node.now)));
     if let Some(config) = network {
         supervisor.network = Some(Network::new(config.clone(), *name, rng_seed.named("network"))?);
         supervisor.terminal =
@@ -226,8 +231,10 @@ impl Output {
         self.bytes.extend(line.into_bytes());
     }
 
-    pub fn event(&mut self, event: &SupervisorEvent) {
-        event.write_line(&mut self.bytes);
+    pub fn events(&mut self, events: impl IntoIterator<Item = SupervisorEvent>) {
+        for event in events {
+            event.write_line(&mut self.bytes);
+        }
     }
 
     fn send_to_clock(&mut self, body: &str) {

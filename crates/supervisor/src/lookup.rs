@@ -49,7 +49,7 @@ impl Supervisor {
             id: self.poller.next_id(),
             fd,
             inode: metadata.as_ref().map(InodeKey::of).unwrap_or_default(),
-            dup: dup.filter(|_| kind.can_block()).map(Rc::new),
+            dup: if kind.can_block() { dup.map(Rc::new) } else { None },
             kind,
             registration: Cell::new(None),
             eventfd_id: OnceCell::new(),

@@ -29,7 +29,7 @@ impl UserMemory<'_> {
 
     /// Reads an argument that may be null.
     pub fn read_optional<T: Plain>(self, address: Address) -> Result<Option<T>, Errno> {
-        (address != NULL).then(|| self.read(address)).transpose()
+        if address == NULL { Ok(None) } else { self.read(address).map(Some) }
     }
 
     /// The caller has to bound `count`.
@@ -47,7 +47,9 @@ impl UserMemory<'_> {
         if iovecs.iter().any(|iovec| iovec.iov_len.cast_signed() < 0) {
             return Err(Errno::INVAL);
         }
-        iovecs.iter().try_for_each(|iovec| access_ok(iovec.iov_base))?;
+        for iovec in &iovecs {
+            access_ok(iovec.iov_base)?;
+        }
         Ok(iovecs)
     }
 

@@ -75,7 +75,9 @@ impl Poller {
             self.edges.clear();
             // With a zero timeout and a valid instance, this cannot fail.
             let _ = epoll::wait(&self.epoll, spare_capacity(&mut self.edges), ZERO_TIMEOUT);
-            self.edges.iter().for_each(|edge| on_edge(DescriptorId(edge.data.u64())));
+            for edge in &self.edges {
+                on_edge(DescriptorId(edge.data.u64()));
+            }
             if self.edges.len() < EDGES_PER_BATCH {
                 return;
             }

@@ -128,8 +128,10 @@ impl Process {
 
     /// Duplicates one of its fds into the supervisor, unless the kernel refuses.
     pub fn dup_fd(&self, fd: Fd) -> Option<OwnedFd> {
-        let pidfd = self.pidfd.as_ref().filter(|_| fd.0 >= 0)?;
-        pidfd_getfd(pidfd, fd.0, PidfdGetfdFlags::empty()).ok()
+        if fd.0 < 0 {
+            return None;
+        }
+        pidfd_getfd(self.pidfd.as_ref()?, fd.0, PidfdGetfdFlags::empty()).ok()
     }
 
     pub fn can_dup_fds(&self) -> bool {

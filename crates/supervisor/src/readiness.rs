@@ -42,7 +42,9 @@ impl Supervisor {
         self.has_closed_fds = false;
         // The order in which an exiting process closes its files depends on the kernel.
         closed.sort_unstable();
-        closed.into_iter().for_each(|socket| self.close_socket(socket));
+        for socket in closed {
+            self.close_socket(socket);
+        }
     }
 
     fn register(&self, file: &Descriptor, wanted: PollFlags) -> Option<Channel> {
@@ -62,7 +64,8 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         syscall: &Registers,
-        (interests, mut interruption): (Vec<Interest>, Option<Handled>),
+        interests: Vec<Interest>,
+        interruption: Option<Handled>,
         finish: impl FnOnce(&mut Self, Vec<Interest>, Vec<PollFlags>) -> Handled + 'static,
     ) -> Handled {
         let known = self.poll_kernel_files(tid, &interests);
@@ -70,7 +73,9 @@ impl Supervisor {
         let pollfds: Vec<_> = unknown
             .map(|((file, wanted), _)| Pollfd { fd: file.fd.0, events: wanted.bits().cast_signed(), revents: 0 })
             .collect();
-        if let Some(interruption) = interruption.take_if(|_| !pollfds.is_empty()) {
+        if !pollfds.is_empty()
+            && let Some(interruption) = interruption
+        {
             return interruption;
         }
         let combine = move |supervisor: &mut Self, answers: Vec<Pollfd>| {
@@ -79,9 +84,10 @@ impl Supervisor {
                 known.or_else(|| answers.next()).unwrap_or(PollFlags::empty()) | supervisor.socket_events(file, *wanted)
             });
             let events: Vec<_> = events.collect();
-            interruption
-                .filter(|_| events.iter().all(PollFlags::is_empty))
-                .unwrap_or_else(|| finish(supervisor, interests, events))
+            match interruption {
+                Some(interruption) if events.iter().all(PollFlags::is_empty) => interruption,
+                _ => finish(supervisor, interests, events),
+            }
         };
         if pollfds.is_empty() {
             return combine(self, Vec::new());
@@ -104,8 +110,11 @@ impl Supervisor {
 
     /// Returns the events that the kernel has for each file; `None` where only the thread itself can tell.
     fn poll_kernel_files(&self, tid: Tid, interests: &[Interest]) -> Vec<Option<PollFlags>> {
-        let dups =
-            || interests.iter().map(|(file, _)| self.pollable_dup(tid, file).filter(|_| has_kernel_readiness(file)));
+        let dups = || {
+            interests
+                .iter()
+                .map(|(file, _)| if has_kernel_readiness(file) { self.pollable_dup(tid, file) } else { None })
+        };
         let mut pollfds: Vec<_> =
             dups().zip(interests).filter_map(|(dup, (_, wanted))| Some(PollFd::new(dup?, *wanted))).collect();
         let has_polled = pollfds.is_empty() || poll(&mut pollfds, ZERO_TIMEOUT).is_ok();
@@ -113,8 +122,9 @@ impl Supervisor {
         let events = dups().zip(interests).map(|(dup, (file, wanted))| match file.kind {
             FileKind::Signalfd => Some(*wanted & signalfd_events(tid, file.fd)?),
             FileKind::IpSocket(_) => Some(PollFlags::empty()),
-            _ if has_kernel_readiness(file) => dup.and_then(|_| polled.next()).filter(|_| has_polled),
-            _ => Some(*wanted & ALWAYS_READY),
+            _ if !has_kernel_readiness(file) => Some(*wanted & ALWAYS_READY),
+            _ if has_polled && dup.is_some() => polled.next(),
+            _ => None,
         });
         events.collect()
     }
@@ -139,7 +149,7 @@ impl Supervisor {
     /// that contains one, the kernel would find it empty, and drop its event.
     pub fn pollable_dup<'a>(&self, tid: Tid, file: &'a Descriptor) -> Option<&'a Rc<OwnedFd>> {
         let may_contain_signalfd = matches!(file.kind, FileKind::Epoll) && self.tasks.process_of(tid).has_signalfd;
-        file.dup.as_ref().filter(|_| !may_contain_signalfd)
+        if may_contain_signalfd { None } else { file.dup.as_ref() }
     }
 
     /// Returns the reason for waiting until one of these files, which are not ready, may have changed.

@@ -106,7 +106,9 @@ mod tests {
 
     fn queue_of(tids: &[i32]) -> RunQueue {
         let mut queue = RunQueue::default();
-        tids.iter().for_each(|tid| queue.push(Tid::from_raw(*tid)));
+        for tid in tids {
+            queue.push(Tid::from_raw(*tid));
+        }
         queue
     }
 

@@ -29,7 +29,9 @@ impl Supervisor {
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
         // A thread that busy-polls stdin would see the line at once.
-        self.tasks.blocked_on(&Channel::Pause).into_iter().for_each(|tid| self.time_out(tid));
+        for tid in self.tasks.blocked_on(&Channel::Pause) {
+            self.time_out(tid);
+        }
     }
 
     /// Runs a step: lets the program work from `start` until all its threads are blocked. Returns
@@ -44,7 +46,9 @@ impl Supervisor {
     fn begin_step(&mut self, start: Nanoseconds) -> io::Result<()> {
         self.clock.advance_to(start);
         self.begin_step_of_stalls(start);
-        [Channel::Anything, Channel::FileSystem].iter().for_each(|channel| self.tasks.waiters.notify(channel));
+        for channel in &[Channel::Anything, Channel::FileSystem] {
+            self.tasks.waiters.notify(channel);
+        }
         self.receive_packets();
         if !self.run_queue.is_busy() {
             return Ok(());
@@ -56,8 +60,10 @@ impl Supervisor {
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
             self.deliver_kernel_signals()?;
-            let goes_on = self.end.is_none() && !self.has_lost_power();
-            let Some(tid) = self.tasks.waiters.take_notified().filter(|_| goes_on) else { break };
+            let Some(tid) = self.tasks.waiters.take_notified() else { break };
+            if self.end.is_some() || self.has_lost_power() {
+                break;
+            }
             self.retry(tid)?;
         }
         Ok(())
@@ -71,7 +77,9 @@ impl Supervisor {
             }
             self.streams.feed_backlog();
             if let Some(pause) = self.run_queue.preempt_step() {
-                self.run_queue.last().into_iter().for_each(|tid| self.charge_cpu_time(tid, pause));
+                if let Some(tid) = self.run_queue.last() {
+                    self.charge_cpu_time(tid, pause);
+                }
                 self.collect_edges();
                 self.receive_packets();
                 self.send_packets();
@@ -138,7 +146,9 @@ impl Supervisor {
             }
             Stop::SyscallExit => Some(self.prepare_restart(tid, wait)),
         };
-        resume.map_or(Ok(()), |resume| self.run_turn(tid, resume))?;
+        if let Some(resume) = resume {
+            self.run_turn(tid, resume)?;
+        }
         let has_progressed = self.tasks.wait(tid).is_none_or(|wait| wait.ticket != ticket);
         if has_progressed {
             self.note_progress(tid);

@@ -21,7 +21,9 @@ impl Supervisor {
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost());
         self.allot_clock_reads(tid);
-        while let Some(resume) = next.filter(|_| !self.has_lost_power()) {
+        while let Some(resume) = next
+            && !self.has_lost_power()
+        {
             // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
             let is_over = self.run_queue.cost() - start >= MAX_COST_PER_TURN;
             if is_over && matches!(resume, Resume::WithRegisters(_)) {
@@ -77,7 +79,7 @@ impl Supervisor {
                 Some((registers, None)) => Ok(Some(Resume::WithRegisters(registers))),
                 // The instruction is over, as a syscall is at its exit, and `rax` has to keep its result.
                 Some((registers, Some(until))) => {
-                    self.throttle(tid, registers, Stop::SyscallExit, (until, registers.result()));
+                    self.throttle(tid, registers, Stop::SyscallExit, until, registers.result());
                     Ok(None)
                 }
                 None => self.on_signal(tid, Signal::SIGSEGV),
@@ -185,7 +187,9 @@ impl Supervisor {
             SyscallAction::PassThrough => {}
             SyscallAction::Return(result) => exit = exit.returning(result),
             SyscallAction::AwaitExit(pids) => {
-                pids.into_iter().try_for_each(|pid| self.await_exit(pid))?;
+                for pid in pids {
+                    self.await_exit(pid)?;
+                }
                 self.deliver_kernel_signals()?;
                 if self.tasks.thread(tid).is_none() {
                     return Ok(None);
@@ -194,19 +198,21 @@ impl Supervisor {
             action => return Ok(self.defer(tid, syscall, Stop::SyscallExit, action)),
         }
         // If no handler runs, the kernel restarts an interrupted syscall. That must keep its deadline.
-        self.tasks[tid].interrupted.take_if(|_| !exit.was_interrupted());
+        if !exit.was_interrupted() {
+            self.tasks[tid].interrupted = None;
+        }
         Ok(Some(Resume::WithRegisters(exit)))
     }
 
     /// Applies an action after which the syscall has no result yet.
     fn defer(&mut self, tid: Tid, syscall: Registers, stop: Stop, action: SyscallAction) -> Option<Resume> {
         match action {
-            SyscallAction::Block(reason, deadline) => self.block(tid, syscall, stop, (reason, deadline)),
+            SyscallAction::Block(reason, deadline) => self.block(tid, syscall, stop, reason, deadline),
             SyscallAction::BlockPartway { reason, deadline, transferred } => {
-                let wait = self.wait_of(tid, syscall, stop, (reason, deadline));
+                let wait = self.wait_of(tid, syscall, stop, reason, deadline);
                 self.tasks.block(tid, Wait { transferred, ..wait });
             }
-            SyscallAction::Throttle { until, result } => self.throttle(tid, syscall, stop, (until, result)),
+            SyscallAction::Throttle { until, result } => self.throttle(tid, syscall, stop, until, result),
             SyscallAction::Restart { transferred } => return Some(self.restart_at_once(tid, syscall, transferred)),
             SyscallAction::Unsupported(what) => {
                 let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
@@ -220,37 +226,52 @@ impl Supervisor {
         None
     }
 
-    pub fn block(&mut self, tid: Tid, syscall: Registers, stop: Stop, until: (WaitReason, Option<Nanoseconds>)) {
+    pub fn block(
+        &mut self,
+        tid: Tid,
+        syscall: Registers,
+        stop: Stop,
+        reason: WaitReason,
+        deadline: Option<Nanoseconds>,
+    ) {
         let kept = self.tasks[tid].interrupted.as_ref().filter(|wait| wait.syscall.is_same_syscall(&syscall));
-        if matches!(until.0, WaitReason::Sleep)
-            && self.clock.has_passed(kept.and_then(|wait| wait.deadline).or(until.1))
+        if matches!(reason, WaitReason::Sleep)
+            && self.clock.has_passed(kept.and_then(|wait| wait.deadline).or(deadline))
         {
             self.tasks[tid].interrupted = None;
             return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
         }
-        let wait = self.wait_of(tid, syscall, stop, until);
+        let wait = self.wait_of(tid, syscall, stop, reason, deadline);
         self.tasks.block(tid, wait);
     }
 
     /// Pauses a thread that busy-waits. It then continues with `result` in `rax`.
-    fn throttle(&mut self, tid: Tid, registers: Registers, stop: Stop, (until, result): (Nanoseconds, i64)) {
+    fn throttle(&mut self, tid: Tid, registers: Registers, stop: Stop, until: Nanoseconds, result: i64) {
         let reason = WaitReason::Throttled { since: self.clock.now(), result };
         self.tasks[tid].interrupted = None;
-        self.block(tid, registers, stop, (reason, Some(until)));
+        self.block(tid, registers, stop, reason, Some(until));
     }
 
     /// Returns the wait of a thread that blocks now. A restarted syscall keeps its deadline and its progress.
-    fn wait_of(&mut self, tid: Tid, syscall: Registers, stop: Stop, until: (WaitReason, Option<Nanoseconds>)) -> Wait {
-        let (reason, deadline) = until;
+    fn wait_of(
+        &mut self,
+        tid: Tid,
+        syscall: Registers,
+        stop: Stop,
+        reason: WaitReason,
+        deadline: Option<Nanoseconds>,
+    ) -> Wait {
         let previous = self.tasks[tid].interrupted.take().filter(|wait| wait.syscall.is_same_syscall(&syscall));
         let deadline = previous.as_ref().and_then(|wait| wait.deadline).or(deadline);
         if !matches!(reason, WaitReason::Throttled { .. }) {
             self.clock.count_block();
         }
-        self.note_block_in_loop(tid, syscall.number(), (&reason, deadline));
+        self.note_block_in_loop(tid, syscall.number(), &reason, deadline);
         // An attempt that finds nothing does not send the thread to the back.
-        let kept = previous.as_ref().filter(|_| matches!(reason, WaitReason::Event(_))).map(|wait| wait.ticket);
-        let ticket = kept.unwrap_or_else(|| self.run_queue.next_ticket());
+        let ticket = match (&previous, &reason) {
+            (Some(wait), WaitReason::Event(_)) => wait.ticket,
+            _ => self.run_queue.next_ticket(),
+        };
         let transferred = previous.map_or(0, |wait| wait.transferred);
         Wait { syscall, reason, deadline, ticket, stop, transferred }
     }
@@ -272,7 +293,7 @@ impl Supervisor {
         if !registers.was_interrupted() {
             return Ok(Some(Resume::Continue));
         }
-        self.block(tid, registers, Stop::SyscallExit, (WaitReason::on(Channel::Anything), None));
+        self.block(tid, registers, Stop::SyscallExit, WaitReason::on(Channel::Anything), None);
         Ok(None)
     }
 }

@@ -23,7 +23,10 @@ pub fn loaded_function(pid: Pid, name_part: &str, function: &str) -> Option<Addr
         let fields: Vec<_> = line.split_ascii_whitespace().collect();
         let [range, "r-xp", offset, _, _, path] = fields[..] else { return None };
         let hex = |text| u64::from_str_radix(text, 16).ok();
-        let (start, end) = range.split_once('-').filter(|_| file_name(path).contains(name_part))?;
+        if !file_name(path).contains(name_part) {
+            return None;
+        }
+        let (start, end) = range.split_once('-')?;
         let address = hex(start)? + offset_of_function(path, function)?.checked_sub(hex(offset)?)?;
         (address < hex(end)?).then_some(address)
     })

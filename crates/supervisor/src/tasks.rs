@@ -97,7 +97,9 @@ impl Tasks {
 
     /// Changes the wait of a thread, and the one that it is about to restart.
     pub fn change_wait(&mut self, tid: Tid, change: impl Fn(&mut Wait)) {
-        self[tid].interrupted.iter_mut().for_each(&change);
+        if let Some(wait) = &mut self[tid].interrupted {
+            change(wait);
+        }
         if let Some(mut wait) = self.unblock(tid) {
             change(&mut wait);
             // The thread may have been notified, and must not miss that.

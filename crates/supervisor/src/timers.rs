@@ -164,7 +164,9 @@ impl Timers {
                 self.cancelled.insert(id);
                 count += 1;
             }
-            if let Some(eventfd) = timer.eventfd.as_ref().filter(|_| count > 0) {
+            if let Some(eventfd) = &timer.eventfd
+                && count > 0
+            {
                 // This fails only if the counter is at its maximum.
                 let _ = rustix::io::write(eventfd, &count.to_le_bytes());
             }

@@ -127,7 +127,9 @@ pub fn patch_vdso(memory: &AddressSpace, vdso: Address, data: Address) -> bool {
         }
         patches.push((vdso + symbol.address(), code));
     }
-    patches.iter().for_each(|(address, code)| memory.poke_bytes(*address, code));
+    for (address, code) in &patches {
+        memory.poke_bytes(*address, code);
+    }
     true
 }
 

@@ -102,14 +102,14 @@ impl Watchdog {
 
     fn monitor(&self, limit: Duration) {
         let (mut last_resumes, mut interval, mut long_run) = (0, POLL_INTERVAL, None);
-        let limits = (limit, cpu_limit_ms());
+        let cpu_limit_ms = cpu_limit_ms();
         loop {
             thread::sleep(interval);
             let mut watched = self.lock();
             let has_resumed = std::mem::replace(&mut last_resumes, watched.resumes) != watched.resumes;
             interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             match watched.running {
-                Some(running) if !has_resumed => watched.check(running, &mut long_run, limits),
+                Some((pid, tid)) if !has_resumed => watched.check(pid, tid, &mut long_run, limit, cpu_limit_ms),
                 _ => long_run = None,
             }
         }
@@ -118,8 +118,15 @@ impl Watchdog {
 
 impl Watched {
     /// Stops a tracee that has run since the last poll, if there is a reason.
-    fn check(&mut self, (pid, tid): (Pid, Tid), long_run: &mut Option<LongRun>, limits: (Duration, Option<u64>)) {
-        let (user_time, (limit, cpu_limit_ms)) = (user_cpu_time(pid).unwrap_or_default(), limits);
+    fn check(
+        &mut self,
+        pid: Pid,
+        tid: Tid,
+        long_run: &mut Option<LongRun>,
+        limit: Duration,
+        cpu_limit_ms: Option<u64>,
+    ) {
+        let user_time = user_cpu_time(pid).unwrap_or_default();
         let run = long_run.get_or_insert_with(|| LongRun {
             start: Instant::now(),
             first_cpu_ms: None,
@@ -128,7 +135,7 @@ impl Watched {
         });
         // Reading `/proc` would cost a program that computes several percent, and such a program does not sleep.
         let has_computed = std::mem::replace(&mut run.last_user_time, user_time) != user_time;
-        let status = (!has_computed || cpu_limit_ms.is_some()).then(|| status_of(tid)).flatten();
+        let status = if !has_computed || cpu_limit_ms.is_some() { status_of(tid) } else { None };
         let used_ms = status.map(|it| it.processor_ms.saturating_sub(*run.first_cpu_ms.get_or_insert(it.processor_ms)));
         self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
         let is_due = |it: &mut Trigger| self.is_over_limit || user_time >= it.not_before.max(run.user_time + it.after);

@@ -1,16 +1,17 @@
-//! The box in which `master grade` runs a program that nobody trusts.
+//! The sandbox in which `master grade` runs a program that nobody trusts.
 //!
-//! The program has namespaces of its own for processes, network, mounts and shared memory. It sees the system's folders,
-//! which it cannot change, and the folders of its own node; see `root.rs`. `watch.rs` ends it at its limits.
+//! The program has namespaces of its own for processes, network, mounts and shared memory. It sees the system's
+//! directories, which it cannot change, and the directories of its own node; see `root.rs`. `watch.rs` ends it at its
+//! limits.
 //!
 //! Three processes form a chain, and each ends with the one before it:
 //! 1. [`run_in_sandbox`] makes the namespaces, and ends as the program has ended.
-//! 2. The first process of the process namespace mounts the folders, and watches the limits. The program can neither
+//! 2. The first process of the PID namespace mounts the directories, and watches the limits. The program can neither
 //!    signal nor trace it. When it ends, the kernel kills all processes in the namespace.
 //! 3. The program, or its supervisor, without capabilities.
 //!
-//! Deliberately missing: a defence against bugs of the kernel, which a virtual machine gives; and cgroups, whose count of
-//! memory includes the page cache and so depends on what else the machine has done.
+//! Deliberately missing: a defence against bugs of the kernel, which a virtual machine gives; and cgroups, whose count
+//! of memory includes the page cache and so depends on what else the host has done.
 
 mod root;
 mod watch;
@@ -48,28 +49,28 @@ pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
 /// The user and the group as which a program runs if the master is root.
 pub const NOBODY: u32 = 65_534;
 
-/// A box for one program.
+/// A sandbox for one program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Sandbox {
-    /// The folders that the program sees. `None` means that there is no box, and only the limits hold.
+    /// The directories that the program sees. `None` means that there is no sandbox, and only the limits hold.
     pub folders: Option<SandboxFolders>,
-    /// The folder in which the program begins, as it sees that.
+    /// The directory in which the program begins, as it sees that.
     pub working_folder: PathBuf,
     /// Environment variables in addition to those of this process.
     pub variables: Vec<(String, String)>,
     /// What the program may use.
     pub limits: ResourceLimits,
-    /// Whether the program may make symbolic links and pipes with names. The master opens files in the folders of
+    /// Whether the program may make symbolic links and FIFOs. The master opens files in the directories of
     /// nodes, and must not be led elsewhere by them.
     pub may_link: bool,
-    /// The file for a [`SandboxReport`], outside of the box.
+    /// The file for a [`SandboxReport`], outside of the sandbox.
     pub report: PathBuf,
 }
 
-/// Why a box has ended its program, or has not started it.
+/// Why a sandbox has ended its program, or has not started it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SandboxReport {
-    /// The machine has refused the box, for this reason.
+    /// The machine has refused the sandbox, for this reason.
     Refused(String),
     /// The sandbox could not be set up for another reason, such as a full disk.
     Failed(String),
@@ -78,7 +79,7 @@ pub enum SandboxReport {
 }
 
 impl SandboxReport {
-    /// Returns the reports in a file. A node that is restarted has several boxes.
+    /// Returns the reports in a file. A node that is restarted has several sandboxes.
     #[must_use]
     pub fn read(file: &Path) -> Vec<Self> {
         let text = fs::read_to_string(file).unwrap_or_default();
@@ -95,8 +96,8 @@ impl SandboxReport {
     }
 }
 
-/// Runs a program in a box, and returns its exit code. If a signal killed the program, that signal kills this process,
-/// which must have a single thread.
+/// Runs a program in a sandbox, and returns its exit code. If a signal killed the program, that signal kills this
+/// process, which must have a single thread.
 ///
 /// # Errors
 /// The kernel refuses something. The report has the reason too.
@@ -119,7 +120,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     let (mut status, sender) = io::pipe()?;
     let first = match fork()? {
         ForkResult::Child => {
-            match be_first_process(sandbox, words, (report, &null)) {
+            match be_first_process(sandbox, words, report, &null) {
                 Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
                 Err(error) => SandboxReport::of_error(&error).write(report),
             }
@@ -141,10 +142,12 @@ fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
 }
 
 /// Starts the program, and returns how it has ended.
-fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File, &File)) -> io::Result<ExitStatus> {
+fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &File) -> io::Result<ExitStatus> {
     set_pdeathsig(Signal::SIGKILL)?;
     adopt_orphans()?;
-    sandbox.folders.iter().try_for_each(SandboxFolders::mount_as_root_folder)?;
+    if let Some(folders) = &sandbox.folders {
+        folders.mount_as_root_folder()?;
+    }
     let program = match fork()? {
         ForkResult::Child => {
             let Err(error) = become_program(sandbox, words, report);
@@ -178,18 +181,18 @@ fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Res
 fn confine(sandbox: &Sandbox) -> io::Result<()> {
     SigSet::from(Signal::SIGTERM).thread_unblock()?;
     std::env::set_current_dir(&sandbox.working_folder)?;
-    // An error is ignored: this only tells the kernel whom to kill first if the machine has no memory left.
+    // An error is ignored: this only tells the kernel whom to kill first if the host has no memory left.
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
-    let set = |resource, most| setrlimit(resource, Rlimit { current: Some(most), maximum: Some(most) });
+    let set = |resource, max| setrlimit(resource, Rlimit { current: Some(max), maximum: Some(max) });
     set(Resource::Core, 0)?;
     if sandbox.folders.is_none() {
-        // Without a box the folder is on a disk of the machine.
+        // Without a sandbox the directory is on a disk of the host.
         set(Resource::Fsize, sandbox.limits.disk_bytes)?;
         return keep_capabilities(SERVER_CAPABILITIES);
     }
     // The user nobody cannot do this any more if the kernel refuses it a user namespace.
     limit_bounding_set(CapabilitySet::empty())?;
-    // The kernel counts processes for each user namespace. Without one, all boxes of root would share their count.
+    // The kernel counts processes for each user namespace. Without one, all sandboxes of root would share their count.
     let is_counted_alone = !geteuid().is_root() || {
         become_nobody().map_err(while_trying("run a program as user `nobody`"))?;
         let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
@@ -200,9 +203,9 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
         has_namespace
     };
     if is_counted_alone {
-        // The watch ends the program at its limit, and names that. This one holds until the watch has looked.
-        let most = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
-        set(Resource::Nproc, most.min(2 * sandbox.limits.processes))?;
+        // The monitor ends the program at its limit, and names that. This one holds until the monitor has polled.
+        let max = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
+        set(Resource::Nproc, max.min(2 * sandbox.limits.processes))?;
     }
     keep_capabilities(CapabilitySet::empty())?;
     restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
@@ -218,8 +221,8 @@ fn become_nobody() -> io::Result<()> {
     Ok(set_dumpable(true)?)
 }
 
-/// Returns the filter that refuses calls as an older kernel would: those by which a program could keep memory that no
-/// process of it has mapped, or reach the keys of the teacher's session.
+/// Returns the filter that refuses syscalls as an older kernel would: those by which a program could keep memory that
+/// no process of it has mapped, or reach the keys of the teacher's session.
 fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
     let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget];
     refused.extend([libc::SYS_keyctl, libc::SYS_add_key, libc::SYS_request_key]);
@@ -236,7 +239,8 @@ fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
     SeccompFilter::new(rules, SeccompAction::Allow, refusal, architecture)?.try_into()
 }
 
-/// Gives this process mounts of its own, so that it can [limit folders](limit_folder). It must have a single thread.
+/// Gives this process mounts of its own, so that it can [limit directories](limit_folder). It must have a single
+/// thread.
 ///
 /// # Errors
 /// The kernel refuses.
@@ -244,8 +248,8 @@ pub fn enter_own_mounts() -> io::Result<()> {
     enter_new_namespaces(CloneFlags::CLONE_NEWNS)
 }
 
-/// Mounts a file system in memory over a folder, with room for so many bytes. The mount ends with the last process that
-/// has it.
+/// Mounts a file system in memory over a directory, with room for so many bytes. The mount ends with the last process
+/// that has it.
 ///
 /// # Errors
 /// The kernel refuses.

@@ -1,4 +1,5 @@
-//! The root folder of a box: the system's programs and libraries, the program's own folders, and nothing else.
+//! The root directory of a sandbox: the system's programs and libraries, the program's own directories, and nothing
+//! else.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,36 +13,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::host_errors::while_trying;
 
-/// The folders of the machine that every box can read.
+/// The directories of the host that every sandbox can read.
 pub const SYSTEM_FOLDERS: [&str; 8] = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc"];
-/// The devices of a box.
+/// The devices of a sandbox.
 const DEVICES: [&str; 5] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
 const DEVICE_LINKS: [(&str, &str); 4] =
     [("fd", "/proc/self/fd"), ("stdin", "fd/0"), ("stdout", "fd/1"), ("stderr", "fd/2")];
 
-/// The folders that a program in a box sees. All paths are absolute.
+/// The directories that a program in a sandbox sees. All paths are absolute.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SandboxFolders {
-    /// An empty folder, over which the root of the box is mounted.
+    /// An empty directory, over which the root of the sandbox is mounted.
     pub mount_point: PathBuf,
-    /// The folders that the program may change, each with its path in the box. They are mounted in this order.
+    /// The directories that the program may change, each with its path in the sandbox. They are mounted in this order.
     pub writable: Vec<(PathBuf, PathBuf)>,
-    /// The files and folders that the program may read besides [`SYSTEM_FOLDERS`], under their own paths. Those that do
-    /// not exist are left out.
+    /// The files and directories that the program may read besides [`SYSTEM_FOLDERS`], under their own paths. Those
+    /// that do not exist are left out.
     pub readable: Vec<PathBuf>,
-    /// The folders that are empty in the box even if they lie within a readable one.
+    /// The directories that are empty in the sandbox even if they lie within a readable one.
     pub hidden: Vec<PathBuf>,
 }
 
 impl SandboxFolders {
-    /// Makes these folders the root of this process, which must be the first of a new process namespace, and have mounts
-    /// of its own.
+    /// Makes these directories the root of this process, which must be the first of a new PID namespace, and have
+    /// mounts of its own.
     pub(super) fn mount_as_root_folder(&self) -> io::Result<()> {
-        // The program may be another user, who has to reach its folders.
+        // The program may be another user, who has to reach its directories.
         umask(0o022.into());
         self.mount_all().map_err(while_trying("mount the sandbox directories"))?;
-        // The kernel mounts `/proc` for an ordinary user only while that of the machine is still there.
-        let proc = self.place_for(Path::new("/proc"), Path::new("/proc"))?;
+        // The kernel mounts `/proc` for an ordinary user only while that of the host is still there.
+        let proc = self.mount_point_for(Path::new("/proc"), Path::new("/proc"))?;
         let mounted = mount("proc", proc, "proc", MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC, None);
         mounted.map_err(|error| while_trying("mount /proc")(error.into()))?;
         self.enter().map_err(while_trying("change the root directory"))
@@ -50,24 +51,26 @@ impl SandboxFolders {
     fn mount_all(&self) -> io::Result<()> {
         mount("tmpfs", &self.mount_point, "tmpfs", MountFlags::NOSUID, c"mode=755")?;
         for device in DEVICES.map(Path::new) {
-            mount_bind(device, self.place_for(device, device)?)?;
+            mount_bind(device, self.mount_point_for(device, device)?)?;
         }
-        DEVICE_LINKS
-            .iter()
-            .try_for_each(|(name, target)| symlink(target, self.within(Path::new("/dev")).join(name)))?;
+        for (name, target) in &DEVICE_LINKS {
+            symlink(target, self.within(Path::new("/dev")).join(name))?;
+        }
         for (folder, path) in &self.writable {
-            mount_bind(folder, self.place_for(folder, path)?)?;
+            mount_bind(folder, self.mount_point_for(folder, path)?)?;
         }
         let readable = SYSTEM_FOLDERS.iter().map(Path::new).chain(self.readable.iter().map(PathBuf::as_path));
         let readable: Vec<_> = readable.filter(|path| path.exists()).collect();
-        readable.iter().try_for_each(|path| self.mount_readable(path))?;
-        // A folder within a hidden one is gone with that.
-        let is_visible =
-            |folder: &&PathBuf| readable.iter().any(|path| folder.starts_with(path)) && self.within(folder).is_dir();
-        self.hidden
-            .iter()
-            .filter(is_visible)
-            .try_for_each(|folder| Ok(mount("tmpfs", self.within(folder), "tmpfs", MountFlags::RDONLY, c"mode=755")?))
+        for path in &readable {
+            self.mount_readable(path)?;
+        }
+        for folder in &self.hidden {
+            // A directory within a hidden one is gone with that.
+            if readable.iter().any(|path| folder.starts_with(path)) && self.within(folder).is_dir() {
+                mount("tmpfs", self.within(folder), "tmpfs", MountFlags::RDONLY, c"mode=755")?;
+            }
+        }
+        Ok(())
     }
 
     fn mount_readable(&self, path: &Path) -> io::Result<()> {
@@ -75,14 +78,15 @@ impl SandboxFolders {
         if let Ok(target) = fs::read_link(path) {
             return symlink(target, self.within(path));
         }
-        let place = self.place_for(path, path)?;
+        let place = self.mount_point_for(path, path)?;
         mount_bind_recursive(path, &place)?;
-        // Each mount below the folder has flags of its own.
+        // Each mount below the directory has flags of its own.
         let mounts = fs::read_to_string("/proc/self/mountinfo")?;
         let points = mounts.lines().filter_map(|line| line.split(' ').nth(4)).map(|point| point.replace("\\040", " "));
-        points
-            .filter(|point| Path::new(point).starts_with(&place))
-            .try_for_each(|point| make_read_only(Path::new(&point)))
+        for point in points.filter(|point| Path::new(point).starts_with(&place)) {
+            make_read_only(Path::new(&point))?;
+        }
+        Ok(())
     }
 
     fn enter(&self) -> io::Result<()> {
@@ -93,13 +97,15 @@ impl SandboxFolders {
         make_read_only(Path::new("/"))
     }
 
-    /// Makes the empty file or folder over which `source` is mounted as `path`.
-    fn place_for(&self, source: &Path, path: &Path) -> io::Result<PathBuf> {
+    /// Makes the empty file or directory over which `source` is mounted as `path`.
+    fn mount_point_for(&self, source: &Path, path: &Path) -> io::Result<PathBuf> {
         let place = self.within(path);
         if source.is_dir() {
             fs::create_dir_all(&place)?;
         } else if !place.exists() {
-            place.parent().into_iter().try_for_each(fs::create_dir_all)?;
+            if let Some(parent) = place.parent() {
+                fs::create_dir_all(parent)?;
+            }
             File::create(&place)?;
         }
         Ok(place)
@@ -111,7 +117,7 @@ impl SandboxFolders {
 }
 
 fn make_read_only(point: &Path) -> io::Result<()> {
-    // An ordinary user has to keep the flags that the machine has set.
+    // An ordinary user has to keep the flags that the host has set.
     let kept = [
         (StatVfsMountFlags::NODEV, MountFlags::NODEV),
         (StatVfsMountFlags::NOEXEC, MountFlags::NOEXEC),

@@ -1,7 +1,7 @@
-//! The limits of a program in a box, and the watch that finds when it goes over one.
+//! The limits of a program in a sandbox, and the monitor that finds when it goes over one.
 //!
-//! The watch adds up what all processes of the program use, many times a second. No limit of a node is one of wall time,
-//! so a busy machine changes no mark.
+//! The monitor adds up what all processes of the program use, many times a second. No limit of a node is one of wall
+//! time, so a busy machine changes no mark.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::AsFd as _;
@@ -16,16 +16,16 @@ use rustix::fs::{fstat, statvfs};
 use rustix::process::{PidfdFlags, WaitOptions, pidfd_open, wait};
 use serde::{Deserialize, Serialize};
 
-/// The time between two looks at the program, in milliseconds.
-const LOOK_MS: u16 = 25;
-/// The unit of processor times in `/proc`, on all architectures.
+/// The time between two polls of the program, in milliseconds.
+const POLL_MS: u16 = 25;
+/// The unit of CPU times in `/proc`, on all architectures.
 const TICKS_IN_A_SECOND: u64 = 100;
 const MEGABYTE: u64 = 1 << 20;
 
 /// What a program may use, with all processes that it starts.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct ResourceLimits {
-    /// Processor time, in seconds.
+    /// CPU time, in seconds.
     pub processor_seconds: u64,
     /// Memory that is in use, in bytes. Pages that processes share count once.
     pub memory_bytes: u64,
@@ -33,7 +33,7 @@ pub struct ResourceLimits {
     pub processes: u64,
     /// What the program writes to its standard error, in bytes; and also what a node sends.
     pub output_bytes: u64,
-    /// What the program adds to its folders, in bytes.
+    /// What the program adds to its directories, in bytes.
     pub disk_bytes: u64,
     /// Wall time, in seconds. Only a build has this limit, because it does not run in virtual time.
     pub wall_seconds: Option<u64>,
@@ -75,10 +75,10 @@ impl ResourceLimits {
     pub(super) fn watch(&self, program: Pid, disk: Option<&Path>) -> io::Result<Result<ExitStatus, ExceededLimit>> {
         let id = rustix::process::Pid::from_raw(program.as_raw()).expect("a child has an id");
         let end = pidfd_open(id, PidfdFlags::empty())?;
-        for looks in 1.. {
-            // An error is ignored: a signal only makes this look early.
-            let _ = poll(&mut [PollFd::new(end.as_fd(), PollFlags::POLLIN)], LOOK_MS);
-            if let Some(limit) = self.exceeded(disk, looks * u64::from(LOOK_MS) / 1_000) {
+        for polls in 1.. {
+            // An error is ignored: a signal only makes this poll early.
+            let _ = poll(&mut [PollFd::new(end.as_fd(), PollFlags::POLLIN)], POLL_MS);
+            if let Some(limit) = self.exceeded(disk, polls * u64::from(POLL_MS) / 1_000) {
                 return Ok(Err(limit));
             }
             while let Some((child, status)) = wait(WaitOptions::NOHANG)? {
@@ -87,7 +87,7 @@ impl ResourceLimits {
                 }
             }
         }
-        unreachable!("the looks have no end")
+        unreachable!("the polls have no end")
     }
 
     fn exceeded(&self, disk: Option<&Path>, seconds: u64) -> Option<ExceededLimit> {
@@ -105,16 +105,16 @@ impl ResourceLimits {
             (ExceededLimit::Disk, disk.is_some_and(is_disk_full)),
             (ExceededLimit::Memory, has_much_memory),
             (ExceededLimit::ProcessorTime, ticks > self.processor_seconds * TICKS_IN_A_SECOND),
-            (ExceededLimit::WallTime, self.wall_seconds.is_some_and(|most| seconds > most)),
+            (ExceededLimit::WallTime, self.wall_seconds.is_some_and(|max| seconds > max)),
         ];
         limits.into_iter().find(|(_, is_exceeded)| *is_exceeded).map(|(limit, _)| limit)
     }
 }
 
-/// Returns whether a folder in memory has no room for another file.
+/// Returns whether a directory in memory has no room for another file.
 #[must_use]
 pub fn is_disk_full(folder: &Path) -> bool {
-    // The disks of the machine are not the program's, and some of them count no files at all.
+    // The disks of the host are not the program's, and some of them count no files at all.
     let is_in_memory = rustix::fs::statfs(folder).is_ok_and(|disk| disk.f_type == nix::libc::TMPFS_MAGIC);
     is_in_memory && statvfs(folder).is_ok_and(|disk| disk.f_bavail == 0 || disk.f_files > 0 && disk.f_favail == 0)
 }
@@ -126,7 +126,7 @@ struct Usage {
     parent: u64,
     threads: u64,
     ticks: u64,
-    /// The processor time of children that have ended and were reaped.
+    /// The CPU time of children that have ended and were reaped.
     ticks_of_children: u64,
     resident_bytes: u64,
 }
@@ -134,7 +134,7 @@ struct Usage {
 impl Usage {
     /// Reads the text of `/proc/ID/stat`; proc_pid_stat(5) numbers its fields.
     fn of(stat: &str) -> Option<Self> {
-        // The second field is the program's name, which may contain blanks and parentheses.
+        // The second field is the program's name, which may contain spaces and parentheses.
         let fields: Vec<_> = stat.rsplit_once(')')?.1.split_whitespace().collect();
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         Some(Self {
@@ -164,7 +164,7 @@ impl Usage {
 fn own_and_descendants() -> (Option<Usage>, Vec<Usage>) {
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
     let folders = folders.filter(|folder| folder.file_name().as_encoded_bytes()[0].is_ascii_digit());
-    // A program may give itself a name that is no UTF-8.
+    // A program may give itself a name that is not UTF-8.
     let all =
         folders.filter_map(|folder| Usage::of(&String::from_utf8_lossy(&fs::read(folder.path().join("stat")).ok()?)));
     let all: BTreeMap<_, _> = all.map(|process| (process.id, process)).collect();

@@ -44,14 +44,18 @@ impl TcpConnection {
         let (now, next) = (context.now, self.receiver.next());
         let start = offset_of(segment.sequence, self.peer_base, next);
         if segment.has(RST) {
-            return start.into_iter().for_each(|start| self.on_reset(start, now));
+            if let Some(start) = start {
+                self.on_reset(start, now);
+            }
+            return;
         }
         if self.state == TcpState::SynReceived && !self.complete_handshake(segment, start, context) {
             return;
         }
         let acked = offset_of(segment.acknowledgement, self.own_base, self.sender.acked);
         let acked = acked.and_then(|acked| u64::try_from(acked).ok()).filter(|acked| *acked <= self.sender.next);
-        let (Some(start), Some(acked), false) = (start, acked.filter(|_| segment.has(ACK)), segment.has(SYN)) else {
+        let is_plain_ack = segment.has(ACK) && !segment.has(SYN);
+        let (Some(start), Some(acked), true) = (start, acked, is_plain_ack) else {
             // The answer makes a peer that has restarted send RST. Answering a mere ACK could go on forever.
             if segment.length() > 0 {
                 self.acks.due = Some(now);

@@ -155,11 +155,13 @@ impl Recovery {
         // As in Linux, there is none while losses are being repaired.
         let is_useful = self.probed_end.is_none()
             && self.flights.iter().all(|it| it.fate == Fate::Unknown && !it.is_retransmission);
-        self.probe_at =
-            self.round_trip.smoothed.zip(self.timeout_at).filter(|_| is_useful).map(|(smoothed, timeout_at)| {
+        self.probe_at = match (self.round_trip.smoothed, self.timeout_at) {
+            (Some(smoothed), Some(timeout_at)) if is_useful => {
                 let margin = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
-                timeout_at.min(now + 2 * smoothed + margin)
-            });
+                Some(timeout_at.min(now + 2 * smoothed + margin))
+            }
+            _ => None,
+        };
     }
 
     /// Makes a flight begin at this offset, if one contains it.
@@ -180,9 +182,11 @@ impl Recovery {
         self.flights.drain(..self.flights.partition_point(|flight| flight.range.end <= *cumulative));
         // The acknowledgement of a retransmission is ambiguous, but its echo is not.
         let is_ambiguous = delivered.iter().any(|flight| flight.is_retransmission);
-        let sample = delivered.first().filter(|_| !is_ambiguous).map(|flight| now - flight.sent_at);
-        let sample = sample.or(has_advanced.then_some(*echo_age));
-        sample.into_iter().for_each(|sample| self.round_trip.add_sample(sample));
+        if !is_ambiguous && let Some(flight) = delivered.first() {
+            self.round_trip.add_sample(now - flight.sent_at);
+        } else if has_advanced {
+            self.round_trip.add_sample(*echo_age);
+        }
         let echoed = now.saturating_sub(*echo_age);
         self.note_order(&delivered, echoed, now);
         if has_advanced {
@@ -227,7 +231,9 @@ impl Recovery {
     fn on_progress(&mut self, cumulative: u64, echoed: Nanoseconds, now: Nanoseconds) {
         // If that was before the timeout, the data has only been delayed (RFC 3522).
         if self.timeouts > 0 && self.stalled_since.is_some_and(|since| echoed < since) {
-            self.flights.iter_mut().filter(|it| it.fate == Fate::Lost).for_each(|it| it.fate = Fate::Unknown);
+            for flight in self.flights.iter_mut().filter(|it| it.fate == Fate::Lost) {
+                flight.fate = Fate::Unknown;
+            }
         }
         self.probed_end.take_if(|end| *end <= cumulative);
         (self.timeouts, self.stalled_since) = (0, None);
@@ -278,12 +284,16 @@ impl Recovery {
         self.stalled_since.get_or_insert(now);
         if let Some(last) = self.flights.back() {
             self.split_at(last.range.end.saturating_sub(self.mss).max(last.range.start));
-            self.flights.back_mut().into_iter().for_each(|last| last.fate = Fate::Lost);
+            if let Some(last) = self.flights.back_mut() {
+                last.fate = Fate::Lost;
+            }
         }
     }
 
     fn on_timeout(&mut self, now: Nanoseconds) {
-        self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown).for_each(|it| it.fate = Fate::Lost);
+        for flight in self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown) {
+            flight.fate = Fate::Lost;
+        }
         self.stalled_since.get_or_insert(now);
         self.reordering_ends_at = None;
         self.timeouts += 1;

@@ -169,7 +169,9 @@ impl Disk {
 
     /// Logs a change that the kernel has executed.
     fn record(&mut self, change: PreparedChange, label: CallLabel) {
-        if let Some(call) = self.unreported_calls.last_mut().filter(|_| change.is_irreversible()) {
+        if let Some(call) = self.unreported_calls.last_mut()
+            && change.is_irreversible()
+        {
             call.fault = Some(CallFault::WriteBack);
         }
         self.log.record(change, label);
@@ -201,11 +203,12 @@ impl Disk {
     /// Returns the path in the data directory of what the kernel calls `real`; `None` if that is outside.
     fn name_of_real(&self, real: &Path) -> Option<String> {
         let name = shown(real.strip_prefix(&self.root).ok()?);
-        let Some(deleted) = name.strip_suffix(" (deleted)").filter(|_| !real.exists()) else {
-            return Some(name);
+        let deleted = match name.strip_suffix(" (deleted)") {
+            Some(deleted) if !real.exists() => deleted,
+            _ => return Some(name),
         };
         // The name of a file from `O_TMPFILE` is its inode number on the host.
-        let without_number = deleted.trim_end_matches(|letter: char| letter.is_ascii_digit());
+        let without_number = deleted.trim_end_matches(|character: char| character.is_ascii_digit());
         Some(if without_number.ends_with(UNNAMED) { without_number } else { deleted }.to_owned())
     }
 

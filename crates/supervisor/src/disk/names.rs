@@ -62,7 +62,7 @@ impl Disk {
                 // Undoing a move across the boundary would change files outside the run.
                 let can_be_undone = from.is_some() && to.is_some();
                 let call = call_on(DiskOperation::Rename, from.as_ref().or(to.as_ref())?);
-                Some((DiskCall { to: to.filter(|_| can_be_undone), ..call }, can_be_undone))
+                Some((DiskCall { to: if can_be_undone { to } else { None }, ..call }, can_be_undone))
             }
             FileChange::Write { .. } | FileChange::PunchHole { .. } | FileChange::Resize { .. } => None,
         }
@@ -111,6 +111,8 @@ impl Supervisor {
 
     /// Notes a new file that has no name yet.
     pub fn note_unnamed_file(&mut self, file: &Metadata) {
-        self.disk.iter_mut().for_each(|disk| disk.log.forget(file));
+        if let Some(disk) = &mut self.disk {
+            disk.log.forget(file);
+        }
     }
 }

@@ -64,9 +64,9 @@ impl Supervisor {
             DiskOrder::Faults(faults) => disk.faults = faults,
             DiskOrder::Save => disk.save(now)?,
             DiskOrder::Flipped { file, offset } => {
-                fs::metadata(disk.root.join(file))
-                    .iter()
-                    .for_each(|file| disk.log.note_flip(HostInode::of(file), offset));
+                if let Ok(file) = &fs::metadata(disk.root.join(file)) {
+                    disk.log.note_flip(HostInode::of(file), offset);
+                }
             }
             DiskOrder::Forget => drop(disk.take_log()),
             DiskOrder::LosePower { is_torn, keeps } => {
@@ -75,11 +75,13 @@ impl Supervisor {
                 answer.extend(gaps.into_iter().map(Observation::Gap).map(SupervisorEvent::Observed));
                 let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));
                 let loss = disk.take_log().lose_power(&disk.root, tearing)?;
-                loss.restored
-                    .into_iter()
-                    .for_each(|HostInode(device, inode)| self.note_created(InodeKey { device, inode }));
+                for HostInode(device, inode) in loss.restored {
+                    self.note_created(InodeKey { device, inode });
+                }
                 self.inodes.end_step();
-                self.disk.as_ref().map_or(Ok(()), Disk::save_notes)?;
+                if let Some(disk) = &self.disk {
+                    disk.save_notes()?;
+                }
                 answer.extend(loss.losses.into_iter().map(SupervisorEvent::DiskLoss));
                 return Ok(loss.had_unsynced_changes);
             }

@@ -45,7 +45,9 @@ impl Disk {
     /// Lets the syncs take effect that have ended by `now`.
     pub(super) fn finish_syncs(&mut self, now: Nanoseconds) {
         let count = self.running_syncs.partition_point(|(end, _)| *end <= now);
-        self.running_syncs.drain(..count).filter_map(|(_, sync)| sync).for_each(|sync| self.log.finish_sync(sync));
+        for sync in self.running_syncs.drain(..count).filter_map(|(_, sync)| sync) {
+            self.log.finish_sync(sync);
+        }
     }
 
     /// Returns the files, or the directory, that a sync fails to write. With nothing to write it does not reach the device.
@@ -55,7 +57,9 @@ impl Disk {
             return Vec::new();
         }
         // Syncs that have begun before the fault will report success, so their data must not be dropped.
-        self.running_syncs.iter_mut().filter_map(|(_, sync)| sync.take()).for_each(|sync| self.log.finish_sync(sync));
+        for sync in self.running_syncs.iter_mut().filter_map(|(_, sync)| sync.take()) {
+            self.log.finish_sync(sync);
+        }
         if target != SyncTarget::Everything {
             return Vec::from_iter(
                 (self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target),
@@ -114,7 +118,9 @@ impl Supervisor {
             processes
                 .any(|(_, it)| it.descriptors.entries().iter().any(|file| file.inode == InodeKey { device, inode }))
         };
-        self.disk.iter_mut().for_each(|disk| disk.log.note_closed(is_open));
+        if let Some(disk) = &mut self.disk {
+            disk.log.note_closed(is_open);
+        }
     }
 
     pub fn sync_disk(&mut self, target: SyncTarget, name: &str) -> SyncEnd {
@@ -189,7 +195,9 @@ impl Supervisor {
         for tid in self.tasks.processes().filter_map(|(_, process)| process.threads.first().copied()) {
             let is_of_file = |fd: &Fd| fs::metadata(fd_link(tid, *fd)).is_ok_and(|it| HostInode::of(&it) == file);
             let files = open_fds(tid).into_iter().filter(is_of_file).filter_map(|fd| self.descriptor(tid, fd).ok());
-            files.for_each(|file| file.has_sync_error.set(true));
+            for file in files {
+                file.has_sync_error.set(true);
+            }
         }
     }
 }

@@ -86,7 +86,8 @@ impl Supervisor {
     /// Runs the handler of a syscall that writes to `file`. `request` returns `None` if the syscall will write nothing.
     pub fn write_to_disk(
         &mut self,
-        (tid, syscall): (Tid, &Registers),
+        tid: Tid,
+        syscall: &Registers,
         file: &Descriptor,
         request: impl FnOnce(&Self) -> Option<RequestedWrite>,
         handler: impl FnOnce(&mut Self) -> Handled,
@@ -213,7 +214,10 @@ impl Supervisor {
         let [_, mode, start, length, ..] = syscall.args();
         let (mode, end) = (mode as i32, start.saturating_add(length));
         let is_valid = metadata.is_file() && length > 0 && i64::try_from(end).is_ok();
-        let Some(disk) = self.disk_at_present().filter(|_| is_valid) else { return Ok(DiskChange::default()) };
+        let disk = match self.disk_at_present() {
+            Some(disk) if is_valid => disk,
+            _ => return Ok(DiskChange::default()),
+        };
         let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
         let space = match mode & !libc::FALLOC_FL_ZERO_RANGE {
             0 => SpaceChange::Fill(start..end),

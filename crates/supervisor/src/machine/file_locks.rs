@@ -74,7 +74,7 @@ impl Supervisor {
         let waiters = self.tasks.waiters.on(&Channel::FileSystem);
         let mut waiting: Vec<_> =
             waiters.filter_map(|it| self.lock_request(it, &self.tasks.wait(it)?.syscall)).collect();
-        let own = (!waiting.is_empty()).then(|| self.lock_request(tid, syscall)).flatten();
+        let own = if !waiting.is_empty() { self.lock_request(tid, syscall) } else { None };
         let mut reached = Vec::from_iter(own);
         while let Some(request) = reached.pop() {
             if request.conflicts_with(self.tasks[tid].pid) {

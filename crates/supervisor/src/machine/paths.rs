@@ -214,7 +214,8 @@ impl Supervisor {
             entry = self.entry_at(tid, &walked, is_last)?;
             was_virtual |= entry.is_some();
             let is_followed = !rest.is_empty() || last_link == LastLink::Follow;
-            if let Some(VirtualEntry::Host(real)) = entry.as_ref().filter(|_| is_followed)
+            if is_followed
+                && let Some(VirtualEntry::Host(real)) = &entry
                 && let Some(target) = self.way_back(real, &rest)
             {
                 entry = Some(VirtualEntry::Virtual(Content::Link(target)));
@@ -229,7 +230,7 @@ impl Supervisor {
                     rest.extend(components(target));
                     entry = None;
                 }
-                Some(VirtualEntry::Host(real)) => rest.drain(..).rev().for_each(|name| *real += &format!("/{name}")),
+                Some(VirtualEntry::Host(real)) => real.extend(rest.drain(..).rev().map(|name| format!("/{name}"))),
                 _ => {}
             }
         }

@@ -118,17 +118,19 @@ impl Adapters {
 
     /// Returns a command id for the adapter of a request, unless that is running.
     pub fn id_if_missing(&mut self, request: &AdapterRequest) -> Option<u64> {
-        (!self.running.contains_key(&request.key())).then(|| {
-            self.started += 1;
-            FIRST_COMMAND_ID + self.started
-        })
+        if self.running.contains_key(&request.key()) {
+            return None;
+        }
+        self.started += 1;
+        Some(FIRST_COMMAND_ID + self.started)
     }
 
     /// Takes over an adapter that has just been started, and sends it `init`. Returns its stderr, for the node's log.
     pub fn adopt(
         &mut self,
         request: &AdapterRequest,
-        (command_id, mut stdin): (u64, PipeWriter),
+        command_id: u64,
+        mut stdin: PipeWriter,
         output_directory: &Path,
         commands: &AdapterCommands,
     ) -> io::Result<LateOutput> {

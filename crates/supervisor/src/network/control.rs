@@ -1,5 +1,5 @@
 //! Handles the master's messages to a node with a network: packets, requests of clients, and control
-//! messages, which run commands beside the program or signal it.
+//! messages, which run commands alongside the program or signal it.
 
 use std::fs::File;
 use std::io;
@@ -78,7 +78,7 @@ impl Supervisor {
                 output.line(MASTER, &answer);
             }
             ControlMessage::Execute { number, words, errors_apart } => {
-                self.execute((number, errors_apart), &words, Stdio::null())?;
+                self.execute(number, errors_apart, &words, Stdio::null())?;
             }
             ControlMessage::End { number } => self.kill_command(number)?,
             ControlMessage::Signal { number } => self.signal_program(Signal(number))?,
@@ -97,7 +97,7 @@ impl Supervisor {
         }
         let network = self.network_mut();
         match network.begin_request(client, &request) {
-            Some((number, words)) => self.execute((number, true), &words, Stdio::null()),
+            Some((number, words)) => self.execute(number, true, &words, Stdio::null()),
             None => Ok(()),
         }
     }
@@ -116,17 +116,17 @@ impl Supervisor {
         }
         if let Some(number) = self.network_mut().adapters.id_if_missing(&request) {
             let (reader, writer) = io::pipe()?;
-            self.execute((number, true), &words, reader.into())?;
+            self.execute(number, true, &words, reader.into())?;
             let Network { adapters, config, late_output, .. } = self.network_mut();
-            let log = adapters.adopt(&request, (number, writer), &config.output_directory, &config.adapters)?;
+            let log = adapters.adopt(&request, number, writer, &config.output_directory, &config.adapters)?;
             late_output.insert(number, log);
         }
         self.network_mut().adapters.send(&request);
         Ok(())
     }
 
-    /// Starts a command beside the program.
-    fn execute(&mut self, (number, errors_apart): (u64, bool), words: &[String], stdin: Stdio) -> io::Result<()> {
+    /// Starts a command alongside the program.
+    fn execute(&mut self, number: u64, errors_apart: bool, words: &[String], stdin: Stdio) -> io::Result<()> {
         let directory = self.network().config.output_directory.clone();
         let [output, errors] = output_files(number).map(|name| directory.join(name));
         let output = File::create(output)?;
@@ -202,13 +202,15 @@ impl Output {
         let Some(network) = &mut supervisor.network else { return };
         network.events.extend(console_status);
         network.report_listeners();
-        network.events.drain(..).for_each(|event| self.event(&event));
+        self.events(network.events.drain(..));
     }
 
     /// Sends clients the replies of their adapters.
     pub fn send_adapter_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), GiveUp> {
         let Some(network) = &mut supervisor.network else { return Ok(()) };
-        network.adapters.take_replies()?.iter().for_each(|(client, body)| self.line(client, body));
+        for (client, body) in &network.adapters.take_replies()? {
+            self.line(client, body);
+        }
         Ok(())
     }
 
@@ -217,7 +219,9 @@ impl Output {
         let Some(network) = &mut supervisor.network else { return };
         for packet in std::mem::take(&mut network.sent) {
             let body = packet_body(&kind_of(&packet), &packet.bytes);
-            network.recipients_of(&packet).iter().for_each(|recipient| self.line(&recipient.to_string(), &body));
+            for recipient in &network.recipients_of(&packet) {
+                self.line(&recipient.to_string(), &body);
+            }
         }
         for (client, response) in network.take_responses() {
             let body = serde_json::to_string(&response).expect("a response can be written as JSON");

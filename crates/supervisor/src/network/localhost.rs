@@ -20,7 +20,9 @@ impl Supervisor {
         let stack = &mut self.network_mut().stack;
         match order {
             PortOrder::Update(changes) => {
-                changes.iter().for_each(|change| stack.apply_port_change(change));
+                for change in &changes {
+                    stack.apply_port_change(change);
+                }
                 Vec::new()
             }
             PortOrder::CloseAll => {

@@ -137,7 +137,9 @@ impl Network {
 
     /// Passes the packets that have arrived to the stack, and serves the gateway.
     fn receive_packets(&mut self) {
-        std::mem::take(&mut self.arrived).iter().for_each(|(hop, packet)| self.stack.receive_packet_from(*hop, packet));
+        for (hop, packet) in &std::mem::take(&mut self.arrived) {
+            self.stack.receive_packet_from(*hop, packet);
+        }
         self.exchange_requests();
     }
 

@@ -141,7 +141,10 @@ fn answer_route(interfaces: &[Interface], request: &Request<'_>) -> Result<Vec<M
         libc::RTM_GETADDR if request.is_dump => Ok(addresses.map(|(it, own)| address(it, own)).collect()),
         libc::RTM_GETROUTE if request.is_dump => Ok(addresses
             .filter(|(it, _)| !it.is_loopback())
-            .map(|(it, own)| route(it, own, network_of(it, own)))
+            .map(|(it, own)| {
+                let (network, length) = network_of(it, own);
+                route(it, own, network, length)
+            })
             .collect()),
         libc::RTM_GETROUTE => {
             route_to(interfaces, request.attribute(ROUTE_BYTES, libc::RTA_DST).ok_or(Errno::NETUNREACH)?)
@@ -163,7 +166,7 @@ fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<Message>
         destination.starts_with(&octets_of(network)[..usize::from(length / 8)])
     };
     let interface = interfaces.iter().find(reaches).ok_or(Errno::NETUNREACH)?;
-    Ok(vec![route(interface, own(interface), (to, destination.len() as u8 * 8))])
+    Ok(vec![route(interface, own(interface), to, destination.len() as u8 * 8)])
 }
 
 fn family_of(address: IpAddr) -> u8 {
@@ -218,7 +221,7 @@ fn address(interface: &Interface, own: IpAddr) -> Message {
     (libc::RTM_NEWADDR, with_attributes([start.to_bytes(), interface.index.to_bytes()].concat(), &attributes))
 }
 
-fn route(interface: &Interface, own: IpAddr, (destination, length): (IpAddr, u8)) -> Message {
+fn route(interface: &Interface, own: IpAddr, destination: IpAddr, length: u8) -> Message {
     let scope = if own.is_ipv4() { libc::RT_SCOPE_LINK } else { libc::RT_SCOPE_UNIVERSE };
     let rtmsg = vec![
         family_of(own),

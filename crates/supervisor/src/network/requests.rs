@@ -90,7 +90,9 @@ impl Network {
         match self.requests.open.remove(client)?.transport {
             Transport::Command(id) => Some(id),
             Transport::Connection(exchange) => {
-                exchange.socket.into_iter().for_each(|socket| self.stack.close(socket));
+                if let Some(socket) = exchange.socket {
+                    self.stack.close(socket);
+                }
                 None
             }
         }
@@ -132,10 +134,11 @@ impl Network {
         let (stack, Requests { open, idle, responses, .. }) = (&mut self.stack, &mut self.requests);
         // The program has closed these, or has sent something that answers no request.
         idle.retain(|_, socket| {
-            !stack.poll(*socket).contains(PollFlags::IN) || {
+            let is_stale = stack.poll(*socket).contains(PollFlags::IN);
+            if is_stale {
                 stack.close(*socket);
-                false
             }
+            !is_stale
         });
         open.retain(|client, OpenRequest { msg_id, operation, transport }| {
             let Transport::Connection(exchange) = transport else { return true };
@@ -149,11 +152,12 @@ impl Network {
             });
             let is_open = exchange.proceed(stack, socket);
             let answer = gateway::answer(gateway, operation, Received { bytes: &exchange.received, is_all: !is_open });
-            let broken = || match exchange.unsent.is_empty() {
-                true => Failure::unknown("the server has closed the connection"),
-                false => Failure::refused("the server takes no connection"),
+            let answer = match answer {
+                Some(answer) => answer,
+                None if is_open => return true,
+                None if exchange.unsent.is_empty() => Err(Failure::unknown("the server has closed the connection")),
+                None => Err(Failure::refused("the server takes no connection")),
             };
-            let Some(answer) = answer.or_else(|| (!is_open).then(|| Err(broken()))) else { return true };
             idle.insert(client.clone(), socket);
             responses.push((client.clone(), response(operation, answer, *msg_id)));
             false

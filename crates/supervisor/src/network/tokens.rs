@@ -59,7 +59,9 @@ impl Tokens {
     pub fn add(
         &mut self,
         socket: SocketId,
-        (dup, cookie, inode): (&OwnedFd, u64, InodeKey),
+        dup: &OwnedFd,
+        cookie: u64,
+        inode: InodeKey,
         poller: &Poller,
     ) -> Result<(), Errno> {
         connect(dup, &self.name)?;

@@ -31,7 +31,9 @@ impl Supervisor {
 
     /// Lets the stack send what the program has written. Returns whether that has woken a socket.
     pub fn send_packets(&mut self) -> bool {
-        self.network.iter_mut().for_each(|network| network.collect_packets());
+        if let Some(network) = &mut self.network {
+            network.collect_packets();
+        }
         self.pass_on_wakeups()
     }
 
@@ -51,7 +53,9 @@ impl Supervisor {
                 self.tasks.waiters.notify(&Channel::Epoll(instance));
             }
             if !self.network().stack.is_lingering(socket) {
-                self.tasks.blocked_on(&Channel::Linger(socket)).into_iter().for_each(|tid| self.wake(tid, 0));
+                for tid in self.tasks.blocked_on(&Channel::Linger(socket)) {
+                    self.wake(tid, 0);
+                }
             }
             self.signal_owner(socket, events);
         }
@@ -65,10 +69,9 @@ impl Supervisor {
                 let group = || self.tasks.process_group(Pid::from_raw(-owner.as_raw()));
                 let recipients = if owner.as_raw() < 0 { group() } else { vec![owner] };
                 // This fails only if the process is exiting.
-                recipients
-                    .into_iter()
-                    .filter(|pid| self.tasks.is_alive(*pid))
-                    .for_each(|pid| _ = kill(pid, Signal::SIGURG));
+                for pid in recipients.into_iter().filter(|pid| self.tasks.is_alive(*pid)) {
+                    let _ = kill(pid, Signal::SIGURG);
+                }
             }
             _ if token.is_async => token.raise_sigio(),
             _ => return,

@@ -132,7 +132,7 @@ impl Supervisor {
                     let room = MAX_BACKTRACE_BYTES - text.len();
                     text.extend(memory.peek_bytes(buffer, room.min(length as usize)));
                     let line =
-                        text.ends_with(b"\n").then(|| running_frame_in(&String::from_utf8_lossy(&text))).flatten();
+                        if text.ends_with(b"\n") { running_frame_in(&String::from_utf8_lossy(&text)) } else { None };
                     if line.is_some() || text.len() == MAX_BACKTRACE_BYTES {
                         return Ok(line);
                     }

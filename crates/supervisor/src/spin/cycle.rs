@@ -67,7 +67,7 @@ impl Probe<'_> {
     pub fn go_to_least_state(&mut self, mut cycle: Cycle) -> Result<Cycle, ProbeEnd> {
         let least = cycle.states.iter().min().expect("a cycle has a state").clone();
         let candidates: Vec<_> = (0..cycle.states.len()).filter(|index| cycle.states[*index] == least).collect();
-        // The thread is in the cycle for good, so these hits are not in vain.
+        // The thread is in the cycle permanently, so these hits are not wasted.
         self.hits_left += 2 * cycle.states.len();
         let (mut position, mut best) = (0, candidates[0]);
         for candidate in candidates {

@@ -26,7 +26,7 @@
 //! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
 //! | `snapshot.rs`, `cpython.rs` | compare memory |
 //! | `runtimes.rs` | the options with which the loops of Java and Node.js are cycles |
-//! | `syscall_loops.rs` | paces the loops that repeat a syscall in vain |
+//! | `syscall_loops.rs` | paces the loops that repeat a syscall without progress |
 //! | `backtrace.rs` | says where a loop is |
 //!
 //! Deliberately missing: a decoder of instructions, so any thread that runs wakes all parked ones;

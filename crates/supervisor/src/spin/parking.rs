@@ -18,7 +18,7 @@ use crate::watchdog::cpu_limit_ms;
 
 /// Threads that keep waking each other must let time pass, so a park counts towards the end of a step.
 const PARK_COST: u64 = 25 * STOP_COST;
-/// So many hits in vain cost about as much as a new proof.
+/// So many useless hits cost about as much as a new proof.
 const SITE_HITS: usize = 256;
 const MAX_KNOWN_STATES: usize = 32;
 const MAX_HOT_PAGES: usize = 512;
@@ -59,7 +59,7 @@ impl Supervisor {
         if has_changed_memory {
             self.spin.last_change = self.clock.now();
         }
-        let check_at = check_after.filter(|_| may_have_work).map(|time| self.clock.deadline_in(time));
+        let check_at = if may_have_work { check_after.map(|time| self.clock.deadline_in(time)) } else { None };
         self.tasks[tid].spin.check_at = check_at;
         // CPU time passes while the thread is parked, and is charged when it wakes.
         let needs_time = !self.cpu_timers.is_empty();

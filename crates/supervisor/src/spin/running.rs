@@ -22,7 +22,7 @@ use crate::state::Supervisor;
 use crate::tracing::{Signal, TraceEvent, WaitStatus};
 use crate::watchdog::Trigger;
 
-/// What memory that is compared in vain at a site counts, in hits.
+/// The cost of a failed comparison of memory at a site, in hits.
 const HITS_PER_FAILED_CHECK: usize = 32;
 
 /// What follows an event of a thread that runs.
@@ -120,8 +120,8 @@ impl Supervisor {
     /// Waits until the running thread stops or exits, or is interrupted by `trigger`.
     pub fn await_event(&mut self, tid: Tid, trigger: Option<Trigger>) -> io::Result<TraceEvent> {
         // A second signal might or might not merge with one that is pending.
-        let (watchdog, mut trigger) =
-            (Arc::clone(&self.watchdog), trigger.filter(|_| !self.spin.interrupted.contains(&tid)));
+        let mut trigger = if self.spin.interrupted.contains(&tid) { None } else { trigger };
+        let watchdog = Arc::clone(&self.watchdog);
         let mut is_rewound = false;
         loop {
             let (status, was_sent) = watchdog.allowing_interrupt(trigger.take(), || self.wait_for_running(tid));

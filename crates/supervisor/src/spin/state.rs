@@ -78,7 +78,7 @@ pub struct LockWaits {
     pub count: u32,
 }
 
-/// What a thread has done in vain since it last got anywhere.
+/// What a thread has done since it last made progress.
 #[derive(Debug, Default)]
 pub struct SyscallLoop {
     pub failures: u64,

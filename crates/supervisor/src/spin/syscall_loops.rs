@@ -1,4 +1,4 @@
-//! Paces a thread that repeats a syscall in vain: a `connect` that is refused, a `recv` at the end of a stream or on an
+//! Paces a thread that repeats a futile syscall: a `connect` that is refused, a `recv` at the end of a stream or on an
 //! empty nonblocking socket, a poll or a sleep with a zero timeout, a `stat` of one path, or `sched_yield`.
 //!
 //! `clock.rs` makes such a thread pause for 2 ms, which is still 500 steps in each second of a long wait. Here the
@@ -15,7 +15,7 @@ use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
 
-/// So many syscalls in a row may be in vain without a pause, as when a server closes many connections.
+/// So many syscalls in a row may be futile without a pause, as when a server closes many connections.
 const FREE_FAILURES: u64 = 1_000;
 /// The pauses of `clock.rs` take about 0.2 s until there are so many. Shorter busy-waits stay precise.
 const SHORT_PAUSES: u64 = 192;
@@ -107,12 +107,7 @@ impl Supervisor {
     }
 
     /// Notes that a thread blocks. That ends its loop, unless it waits for the GIL or for the next refusal.
-    pub fn note_block_in_loop(
-        &mut self,
-        tid: Tid,
-        number: i64,
-        (reason, deadline): (&WaitReason, Option<Nanoseconds>),
-    ) {
+    pub fn note_block_in_loop(&mut self, tid: Tid, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>) {
         let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + MAX_SHORT_TIMEOUT);
         let is_part_of_loop = match reason {
             WaitReason::Throttled { .. } => true,

@@ -147,7 +147,9 @@ impl Supervisor {
         let pid = self.tasks[tid].pid;
         ptrace::step(tid.as_pid(), None)?;
         let event = self.await_event(tid, None)?;
-        self.tasks.process(pid).into_iter().for_each(|process| process.memory.poke(address, &INT3));
+        if let Some(process) = self.tasks.process(pid) {
+            process.memory.poke(address, &INT3);
+        }
         if matches!(event, TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP))) {
             return Ok(AfterTrap::Resume);
         }

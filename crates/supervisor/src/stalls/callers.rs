@@ -38,7 +38,7 @@ impl Supervisor {
                 return Some((file.name_of(function), fingerprint(&file, function)));
             }
             let by_frame_pointer =
-                || caller_by_frame_pointer(frame, &process.memory).filter(|_| file.is_go_at(address));
+                || if file.is_go_at(address) { caller_by_frame_pointer(frame, &process.memory) } else { None };
             frame = caller_by_unwind_table(&file, address, frame, &process.memory).or_else(by_frame_pointer)?;
         }
         None

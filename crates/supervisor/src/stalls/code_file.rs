@@ -187,7 +187,7 @@ impl CodeFile {
                 symbol[path.rfind('/').map_or(0, |slash| slash + 1)..].to_owned()
             }),
         };
-        name.replace(|letter: char| letter.is_control() || ['"', '\\'].contains(&letter), "_")
+        name.replace(|character: char| character.is_control() || ['"', '\\'].contains(&character), "_")
     }
 }
 

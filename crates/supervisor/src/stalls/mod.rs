@@ -49,7 +49,9 @@ impl Supervisor {
         let Some(stalls) = &mut self.stalls else { return };
         let places = stalls.policy.begin_step(Time(start / MICROSECOND));
         if !places.is_empty() {
-            self.tasks.live_processes().into_iter().for_each(|pid| self.arm_places(pid, &places));
+            for pid in self.tasks.live_processes() {
+                self.arm_places(pid, &places);
+            }
         }
     }
 

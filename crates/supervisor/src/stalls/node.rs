@@ -23,8 +23,8 @@ pub struct Stalls {
 }
 
 impl Stalls {
-    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, start: (u64, Time)) -> Self {
-        let policy = StallPolicy::new(node, plan, key, start);
+    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, incarnation: u64, start: Time) -> Self {
+        let policy = StallPolicy::new(node, plan, key, incarnation, start);
         Self {
             policy,
             files: CodeFiles::default(),

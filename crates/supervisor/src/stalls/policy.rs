@@ -63,7 +63,7 @@ pub enum SiteDensity {
 
 impl StallPolicy {
     /// `start` is the time of the incarnation's first step.
-    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, (incarnation, start): (u64, Time)) -> Self {
+    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, incarnation: u64, start: Time) -> Self {
         // Commands with an earlier time were for an earlier incarnation, unless they name this one.
         let not_before = if incarnation == 0 { Time(0) } else { start };
         let applies = |it: &&StallCommand| it.incarnation.map_or(it.after >= not_before, |only| only == incarnation);
@@ -71,7 +71,9 @@ impl StallPolicy {
         for command in plan.commands.iter().filter(applies) {
             commands.entry(command.place.as_str().into()).or_default().push((command.clone(), 0));
         }
-        commands.values_mut().for_each(|commands| commands.sort_unstable());
+        for commands in commands.values_mut() {
+            commands.sort_unstable();
+        }
         let random = plan.is_random.then(|| RandomStalls::new(key, incarnation, not_before, start));
         Self { node, now: start, commands, random }
     }
@@ -121,7 +123,9 @@ impl StallPolicy {
         let random = self.random.as_mut().map_or(HitDecision::Retire, |it| it.on_hit(node, place, thread, now));
         let Some(commands) = self.commands.get_mut(place) else { return random };
         let due = commands.partition_point(|(command, _)| command.after <= now);
-        commands[..due].iter_mut().for_each(|(_, hits)| *hits += 1);
+        for (_, hits) in &mut commands[..due] {
+            *hits += 1;
+        }
         match commands[..due].iter().position(|(command, hits)| *hits >= command.hit) {
             Some(index) => HitDecision::Scripted(commands.remove(index).0),
             None if due > 0 && random == HitDecision::Retire => HitDecision::Pass,
@@ -287,7 +291,7 @@ mod tests {
 
     /// Lets three threads hit five places for ten seconds, and returns each stall with the number of its hit.
     fn stalls_of(plan: &ThreadPlan, seed: u64) -> Vec<(usize, StallCommand)> {
-        let mut policy = StallPolicy::new(NodeName::server(1), plan, Draw::of(seed), (0, Time(0)));
+        let mut policy = StallPolicy::new(NodeName::server(1), plan, Draw::of(seed), 0, Time(0));
         let (mut now, mut stalls) = (Time(0), Vec::new());
         for index in 0..4_000 {
             let draw = Draw::of(0).numbered(index as u64);

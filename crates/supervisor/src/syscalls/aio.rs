@@ -123,7 +123,7 @@ impl Supervisor {
         let request: Iocb = self.memory(tid).read(address)?;
         let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
         let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);
-        let eventfd = (request.aio_flags & IOCB_FLAG_RESFD != 0).then(|| dup(request.aio_resfd)).transpose()?;
+        let eventfd = if request.aio_flags & IOCB_FLAG_RESFD == 0 { None } else { Some(dup(request.aio_resfd)?) };
         let is_notifier =
             self.descriptor(tid, Fd(request.aio_resfd)).is_ok_and(|it| matches!(it.kind, FileKind::Notifier));
         if descriptor.flags(tid).contains(OFlags::PATH) {
@@ -147,7 +147,7 @@ impl Supervisor {
         }
         let (res, end) = match request.aio_lio_opcode {
             IOCB_CMD_FSYNC | IOCB_CMD_FDSYNC => Ok((0, self.sync_open_file(tid, &descriptor))),
-            _ if is_write => self.write_for_aio(tid, (&descriptor, &file), &buffers, &request),
+            _ if is_write => self.write_for_aio(tid, &descriptor, &file, &buffers, &request),
             _ => self.check_disk_read(tid, &descriptor).map(|()| {
                 let read = copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
                     let mut bytes = vec![0; length];
@@ -174,7 +174,8 @@ impl Supervisor {
     fn write_for_aio(
         &mut self,
         tid: Tid,
-        (descriptor, file): (&Descriptor, &File),
+        descriptor: &Descriptor,
+        file: &File,
         buffers: &[Iovec],
         request: &Iocb,
     ) -> Result<(i64, SyncEnd), Errno> {

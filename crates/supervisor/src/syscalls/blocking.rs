@@ -114,7 +114,9 @@ impl Supervisor {
     /// Wakes a thread whose deadline has come.
     pub fn time_out(&mut self, tid: Tid) {
         let Some(Wait { syscall, reason, transferred, .. }) = self.tasks.wait(tid).cloned() else { return };
-        std::mem::take(&mut self.tasks[tid].delayed_aio).into_iter().for_each(|it| self.complete_aio(tid, it));
+        for request in std::mem::take(&mut self.tasks[tid].delayed_aio) {
+            self.complete_aio(tid, request);
+        }
         let result = match (reason, syscall.number()) {
             (WaitReason::Throttled { result, .. } | WaitReason::Disk { result }, _) => Ok(result),
             _ if transferred > 0 => Ok(transferred.cast_signed()),

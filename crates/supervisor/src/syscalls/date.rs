@@ -98,10 +98,11 @@ impl Supervisor {
         self.timers.apply_jump(jump);
         for tid in self.tasks.tids() {
             self.tasks.change_wait(tid, |wait| {
-                wait.deadline
-                    .iter_mut()
-                    .filter(|_| ends_at_date(&wait.syscall))
-                    .for_each(|deadline| jump.shift(deadline));
+                if let Some(deadline) = &mut wait.deadline
+                    && ends_at_date(&wait.syscall)
+                {
+                    jump.shift(deadline);
+                }
             });
         }
         let date_origin = self.clock.for_vdso().date_origin;

@@ -52,7 +52,7 @@ pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     let dup = supervisor.tasks.process_of(tid).dup_fd(file.fd);
     let from_proc = || fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok();
     let Some(mut offset) = dup.as_ref().map_or_else(from_proc, |dup| tell(dup).ok()) else { return Ok(PassThrough) };
-    let known = file.listing.borrow().clone().filter(|_| offset > 0);
+    let known = if offset > 0 { file.listing.borrow().clone() } else { None };
     let Some(listing) = known.or_else(|| supervisor.list(tid, &file)) else { return Ok(PassThrough) };
     file.listing.replace(Some(Rc::clone(&listing)));
     let mut bytes = Vec::new();
@@ -87,9 +87,8 @@ pub fn getcwd(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 /// `chdir` and `fchdir`.
 pub fn chdir(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let (rewritten, virtual_cwd) = match syscall.number() {
-        libc::SYS_fchdir => {
-            (*syscall, supervisor.virtual_directory(tid, syscall.fd()).filter(|_| syscall.fd() != Fd::CWD))
-        }
+        libc::SYS_fchdir if syscall.fd() == Fd::CWD => (*syscall, None),
+        libc::SYS_fchdir => (*syscall, supervisor.virtual_directory(tid, syscall.fd())),
         _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
             PathTarget::Virtual(VirtualFile { path, content: Content::Directory(_) }) => (*syscall, Some(path)),
             PathTarget::Virtual(_) => return Err(Errno::NOTDIR),
@@ -130,12 +129,10 @@ impl Supervisor {
         for (name, entry) in entries {
             // Some runtimes list the same directories for each module that they load.
             let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
-            listing.extend(
-                match self.inodes.known_number(InodeKey { device: own.dev(), inode: entry.ino() }).filter(|_| is_file) {
-                    Some(number) => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
-                    None => entry.metadata().ok().map(|file| self.describe_entry(name, &file)),
-                },
-            );
+            listing.extend(match self.inodes.known_number(InodeKey { device: own.dev(), inode: entry.ino() }) {
+                Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
+                _ => entry.metadata().ok().map(|file| self.describe_entry(name, &file)),
+            });
         }
         Some(listing.into())
     }

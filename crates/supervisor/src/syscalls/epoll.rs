@@ -78,7 +78,8 @@ fn write_events(memory: UserMemory<'_>, address: Address, events: &[EpollEvent])
 /// `epoll_wait` and `epoll_pwait`.
 pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, events, room, timeout_ms, ..] = syscall.args();
-    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?.filter(|_| timeout_ms as i32 != 0);
+    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
+    let interruption = if timeout_ms as i32 == 0 { None } else { interruption };
     access_ok(events)?;
     let file = supervisor.descriptor(tid, syscall.fd())?;
     if !matches!(file.kind, FileKind::Epoll | FileKind::Unknown) || room as i32 <= 0 {
@@ -86,10 +87,11 @@ pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     }
     let (deadline, id) = (supervisor.epoll_deadline(tid, syscall), supervisor.epoll_id(&file));
     let is_kernels_turn = id.is_some_and(|id| supervisor.network_mut().epolls.take_kernels_turn(id));
-    if let Some(id) = id.filter(|_| !is_kernels_turn || supervisor.is_ready(tid, &file, PollFlags::IN) != Some(true))
+    if let Some(id) = id
+        && (!is_kernels_turn || supervisor.is_ready(tid, &file, PollFlags::IN) != Some(true))
         && let found @ [_, ..] = &supervisor.take_socket_events(tid, id, syscall)?[..]
     {
-        return supervisor.add_kernel_events(tid, syscall, (&file, id), found);
+        return supervisor.add_kernel_events(tid, syscall, &file, id, found);
     }
     // An epoll fd is readable when it has events.
     match (supervisor.is_ready(tid, &file, PollFlags::IN), interruption) {
@@ -107,7 +109,8 @@ pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
 impl Supervisor {
     /// Returns the id of an epoll instance; `None` for another file, and on a node without a network.
     pub fn epoll_id(&mut self, file: &Descriptor) -> Option<EpollId> {
-        let epolls = &mut self.network.as_mut().filter(|_| matches!(file.kind, FileKind::Epoll))?.epolls;
+        let FileKind::Epoll = file.kind else { return None };
+        let epolls = &mut self.network.as_mut()?.epolls;
         *file.epoll_id.get_or_init(|| epolls.identify(file.dup.as_ref()?))
     }
 
@@ -166,7 +169,7 @@ impl Supervisor {
         let network = self.network.as_mut().expect("an instance has an id only on a node with a network");
         network
             .epolls
-            .take_events((id, &network.stack), room as u32 as usize, |events| write_events(memory, address, events))
+            .take_events(id, &network.stack, room as u32 as usize, |events| write_events(memory, address, events))
     }
 
     /// Appends the events of the kernel's entries to those that have been written.
@@ -174,7 +177,8 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         syscall: &Registers,
-        (file, id): (&Rc<Descriptor>, EpollId),
+        file: &Rc<Descriptor>,
+        id: EpollId,
         found: &[EpollEvent],
     ) -> Handled {
         let [_, address, room, ..] = syscall.args();

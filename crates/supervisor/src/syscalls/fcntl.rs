@@ -36,7 +36,8 @@ pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     };
     let may_linger =
         syscall.number() == libc::SYS_close && supervisor.network.as_ref().is_some_and(|it| it.has_used_linger);
-    let socket = may_linger.then(|| supervisor.descriptor(tid, first).ok()?.ip_socket()).flatten();
+    let socket =
+        if may_linger { supervisor.descriptor(tid, first).ok().and_then(|file| file.ip_socket()) } else { None };
     supervisor.tasks.process_of(tid).descriptors.forget(closed);
     supervisor.has_closed_fds = supervisor.network.is_some();
     supervisor.tasks.waiters.notify(&Channel::FileSystem);
@@ -158,14 +159,18 @@ impl Supervisor {
     /// Translates the recipient of `SIGIO` and `SIGURG`. 0 means nobody.
     fn real_owner(&mut self, tid: Tid, fd: Fd, owner: VirtualPid) -> Result<Pid, Errno> {
         self.kernel_signals.expect();
-        let real = (owner.0 != 0).then(|| self.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)).transpose()?;
-        self.token_of(tid, fd).into_iter().for_each(|token| token.owner = real);
+        let real = if owner.0 == 0 { None } else { Some(self.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)?) };
+        if let Some(token) = self.token_of(tid, fd) {
+            token.owner = real;
+        }
         Ok(real.unwrap_or(Pid::from_raw(0)))
     }
 
     fn expect_sigio(&mut self, tid: Tid, fd: Fd) {
         self.kernel_signals.expect();
-        self.token_of(tid, fd).into_iter().for_each(|token| token.is_async = true);
+        if let Some(token) = self.token_of(tid, fd) {
+            token.is_async = true;
+        }
     }
 
     fn token_of(&mut self, tid: Tid, fd: Fd) -> Option<&mut Token> {

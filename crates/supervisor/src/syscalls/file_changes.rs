@@ -49,7 +49,9 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     }
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
-        file.iter().for_each(|file| supervisor.note_unlinked(file));
+        if let Some(file) = &file {
+            supervisor.note_unlinked(file);
+        }
         supervisor.note_directories_changed(&[parent]);
         Ok(result)
     })
@@ -69,7 +71,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         supervisor.locate_for_change(tid, syscall, old_arg, if follows { LastLink::Follow } else { LastLink::Keep })?;
     let new = supervisor.locate_for_change(tid, syscall, new_arg, LastLink::Keep)?;
     let (file, replaced) = (old.metadata().ok(), new.metadata().ok());
-    let parents = [old.parent_metadata().filter(|_| !is_link), new.parent_metadata()];
+    let parents = [if is_link { None } else { old.parent_metadata() }, new.parent_metadata()];
     let (from, to) = (&old.for_supervisor, &new.for_supervisor);
     let change = supervisor.begin_name_change(match (is_link, is_exchange) {
         (true, _) => FileChange::Link(to),
@@ -91,7 +93,9 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
             Some(replaced) => supervisor.note_unlinked(&replaced),
             None => {}
         }
-        file.iter().for_each(|file| supervisor.note_changed(file, |_, _| ()));
+        if let Some(file) = &file {
+            supervisor.note_changed(file, |_, _| ());
+        }
         supervisor.note_directories_changed(&parents);
         supervisor.note_outside_name(&new.for_supervisor);
         Ok(result)
@@ -162,7 +166,9 @@ pub fn set_times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
         // `mv` and `cp -p` pass on the times of the original. The copy gets its real ones, by which the master
         // recognizes a file of the user's that has been moved.
         let modified = wanted[1].tv_sec.saturating_mul(SECOND.cast_signed()).saturating_add(wanted[1].tv_nsec);
-        if let Some(real) = supervisor.inodes.hidden_times.get(&modified).filter(|_| file.is_file()) {
+        if let Some(real) = supervisor.inodes.hidden_times.get(&modified)
+            && file.is_file()
+        {
             // The program has just done the same. A failure would not concern it.
             let _ = utimensat(CWD, &path.for_supervisor, real, AtFlags::empty());
         }
@@ -225,13 +231,14 @@ impl Supervisor {
     /// Notes that the kernel has created the file at a path.
     pub fn note_new_entry(&mut self, path: &HostPath) {
         self.note_directories_changed(&[path.parent_metadata()]);
-        path.metadata().iter().for_each(|file| self.note_created(InodeKey::of(file)));
+        if let Ok(file) = &path.metadata() {
+            self.note_created(InodeKey::of(file));
+        }
     }
 
     fn note_directories_changed(&mut self, directories: &[Option<Metadata>]) {
-        directories
-            .iter()
-            .flatten()
-            .for_each(|directory| self.note_changed(directory, |times, date| times.modify = date));
+        for directory in directories.iter().flatten() {
+            self.note_changed(directory, |times, date| times.modify = date);
+        }
     }
 }

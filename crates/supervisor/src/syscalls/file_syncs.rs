@@ -79,8 +79,11 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
         let mut end = SyncEnd::default();
         for mapping in shared_mappings_in(tid.as_pid(), address..address.saturating_add(length.max(1))) {
             // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
-            let file = mapping.path.as_ref().filter(|_| mapping.is_writable).and_then(|path| fs::metadata(path).ok());
-            file.iter().for_each(|file| supervisor.note_modified(InodeKey::of(file)));
+            if mapping.is_writable
+                && let Some(Ok(file)) = mapping.path.as_ref().map(fs::metadata)
+            {
+                supervisor.note_modified(InodeKey::of(&file));
+            }
             if flags & libc::MS_SYNC as u64 != 0 {
                 end = end.and(supervisor.sync_mapping(&mapping, address.saturating_add(length)));
             }

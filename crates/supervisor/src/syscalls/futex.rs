@@ -151,7 +151,9 @@ impl Supervisor {
         let matches = |tid: &Tid| matches!(self.tasks.wait(*tid), Some(Wait { reason: WaitReason::Futex { bitset, .. }, .. }) if bitset & wanted != 0);
         let waiters: Vec<_> =
             self.tasks.waiters.on(&Channel::Futex(futex.clone())).filter(matches).take(max as usize).collect();
-        waiters.iter().for_each(|tid| self.wake(*tid, 0));
+        for tid in &waiters {
+            self.wake(*tid, 0);
+        }
         waiters.len() as i64
     }
 
@@ -203,7 +205,9 @@ impl Supervisor {
 
     /// Releases the robust futexes of a process that is about to exit.
     pub fn release_robust_futexes_of(&mut self, pid: Pid) {
-        self.tasks.threads_of(pid).into_iter().for_each(|tid| self.release_robust_futexes(tid));
+        for tid in self.tasks.threads_of(pid) {
+            self.release_robust_futexes(tid);
+        }
     }
 
     /// Releases the robust futexes of a thread that is about to exit, with `FUTEX_OWNER_DIED`. The

@@ -71,7 +71,7 @@ fn with_token(
         };
         let socket = make(supervisor)?;
         let tokens = &mut supervisor.network.as_mut().expect("node has a network").tokens;
-        let added = tokens.add(socket, (dup, *cookie, file.inode), &supervisor.poller);
+        let added = tokens.add(socket, dup, *cookie, file.inode, &supervisor.poller);
         added.inspect_err(|_| supervisor.close_socket(socket))?;
         supervisor
             .tasks

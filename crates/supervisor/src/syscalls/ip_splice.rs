@@ -54,13 +54,13 @@ pub fn splice(
         (FileKind::Pipe, FileKind::IpSocket(socket)) if !is_sendfile => {
             let call = call(to, *socket);
             supervisor
-                .wait_for_pipe(tid, (from, PollFlags::IN), is_nonblocking)
+                .wait_for_pipe(tid, from, PollFlags::IN, is_nonblocking)
                 .unwrap_or_else(|| supervisor.send_pipe(&call, from, length))
         }
         (FileKind::IpSocket(socket), FileKind::Pipe) => {
             let call = call(from, *socket);
             supervisor
-                .wait_for_pipe(tid, (to, PollFlags::OUT), is_nonblocking)
+                .wait_for_pipe(tid, to, PollFlags::OUT, is_nonblocking)
                 .unwrap_or_else(|| supervisor.fill_pipe(&call, to, length))
         }
         (FileKind::IpSocket(_), _) | (_, FileKind::IpSocket(_)) => Err(Errno::INVAL),
@@ -104,7 +104,8 @@ impl Supervisor {
     fn wait_for_pipe(
         &mut self,
         tid: Tid,
-        (pipe, wanted): (&Rc<Descriptor>, PollFlags),
+        pipe: &Rc<Descriptor>,
+        wanted: PollFlags,
         is_nonblocking: bool,
     ) -> Option<Handled> {
         match self.is_ready(tid, pipe, wanted) {
@@ -134,7 +135,7 @@ impl Supervisor {
         if let Err(errno) =
             self.stack().read(call.socket, &peek, |data| rustix::io::write(dup, data).map(|count| written = count))
         {
-            return self.fail_or_wait(call, (Direction::Receive, 0), errno);
+            return self.fail_or_wait(call, Direction::Receive, 0, errno);
         }
         if written > 0 {
             self.stack().read(call.socket, &ReadRequest { room: written, ..ReadRequest::default() }, |_| Ok(()))?;

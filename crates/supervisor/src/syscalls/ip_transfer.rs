@@ -60,7 +60,9 @@ impl Message {
     fn check_ranges(self, memory: UserMemory<'_>, call: &SocketCall) -> Result<Self, Errno> {
         let is_cut = self.buffers.len() == 1 && ![libc::SYS_read, libc::SYS_write].contains(&call.syscall.number());
         let max_length = if is_cut { MAX_RW_COUNT } else { u64::MAX };
-        self.buffers.iter().try_for_each(|it| memory.check_user_range(it.iov_base, it.iov_len.min(max_length)))?;
+        for buffer in &self.buffers {
+            memory.check_user_range(buffer.iov_base, buffer.iov_len.min(max_length))?;
+        }
         Ok(self)
     }
 
@@ -117,7 +119,7 @@ pub fn read(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
         }
         Ok(result) => Ok(Return((before + result.length) as i64)),
         Err(_) if before > 0 => Ok(Return(before as i64)),
-        Err(errno) => supervisor.fail_or_wait(call, (Direction::Receive, flags), errno),
+        Err(errno) => supervisor.fail_or_wait(call, Direction::Receive, flags, errno),
     }
 }
 
@@ -144,7 +146,7 @@ fn recvmmsg(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
         match result {
             Ok(result) if result.flags & libc::MSG_OOB != 0 => return Ok(Return(index.cast_signed() + 1)),
             Ok(_) => continue,
-            Err(errno) if index == 0 => return supervisor.fail_or_wait(call, (Direction::Receive, flags), errno),
+            Err(errno) if index == 0 => return supervisor.fail_or_wait(call, Direction::Receive, flags, errno),
             Err(Errno::AGAIN) if waits(call, flags) => {
                 let deadline = timeout.map(|timeout| supervisor.clock.deadline_after(timeout));
                 return Ok(match supervisor.wait_for_rest(call, Direction::Receive, index as usize)? {
@@ -244,7 +246,7 @@ impl Supervisor {
     ) -> Result<usize, Errno> {
         self.stack();
         let (memory, [name, name_length]) = (self.tasks.process_of(call.tid).memory.as_user(call.tid), message.name);
-        let name = (name != NULL).then(|| memory.read_sockaddr(name, name_length)).transpose()?;
+        let name = if name == NULL { None } else { Some(memory.read_sockaddr(name, name_length)?) };
         let control = match message.control {
             [address, length @ ..=MAX_CONTROL_BYTES] => memory.read_bytes(address, length as usize)?,
             _ => return Err(Errno::NOBUFS),
@@ -273,11 +275,11 @@ impl Supervisor {
             Err(Errno::AGAIN) if before > 0 => self.wait_for_rest(call, Direction::Send, before),
             Err(_) if before > 0 => Ok(Return(before as i64)),
             Err(Errno::PIPE) => self.raise_sigpipe(call, flags, failure(Errno::PIPE)),
-            Err(errno) => self.fail_or_wait(call, (Direction::Send, flags), errno),
+            Err(errno) => self.fail_or_wait(call, Direction::Send, flags, errno),
         }
     }
 
-    pub fn fail_or_wait(&mut self, call: &SocketCall, (direction, flags): (Direction, i32), errno: Errno) -> Handled {
+    pub fn fail_or_wait(&mut self, call: &SocketCall, direction: Direction, flags: i32, errno: Errno) -> Handled {
         match errno {
             Errno::AGAIN if waits(call, flags) => self.wait_for_socket(call, direction, errno),
             Errno::AGAIN => self.fail_empty_poll(),
@@ -308,7 +310,9 @@ impl Supervisor {
     /// Removes the bytes with which the supervisor has made a token raise `SIGIO`.
     fn clear_sigio(&self, call: &SocketCall) {
         let is_async = self.network().tokens.get(call.socket).is_some_and(|token| token.is_async);
-        if let Some(dup) = call.file.dup.as_ref().filter(|_| is_async) {
+        if let Some(dup) = &call.file.dup
+            && is_async
+        {
             // There may be none.
             let _ = recv(dup, &mut [0; 1_024], RecvFlags::DONTWAIT);
         }

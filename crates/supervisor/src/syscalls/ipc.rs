@@ -165,7 +165,10 @@ impl Supervisor {
         for time in times.iter().map(|offset| status + offset) {
             memory.write(time, &if memory.read::<u64>(time)? == 0 { 0 } else { object.date })?;
         }
-        pids.iter().try_for_each(|offset| self.translate_id_at(tid, status + offset))
+        for offset in pids {
+            self.translate_id_at(tid, status + offset)?;
+        }
+        Ok(())
     }
 
     /// Returns the struct that `IPC_INFO` or the usage command fills. The limits are Linux's defaults, as in

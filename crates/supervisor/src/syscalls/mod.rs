@@ -110,7 +110,9 @@ pub fn class_of(number: i64) -> Option<&'static Class> {
     static BY_NUMBER: LazyLock<Vec<Option<&Class>>> = LazyLock::new(|| {
         let mut classes = vec![None; LAST_SYSCALL as usize + 1];
         for (numbers, class) in table::TABLE {
-            numbers.iter().for_each(|number| classes[*number as usize] = Some(class));
+            for number in *numbers {
+                classes[*number as usize] = Some(class);
+            }
         }
         classes
     });

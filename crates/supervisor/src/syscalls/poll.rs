@@ -44,11 +44,10 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             None => {}
         }
     }
-    supervisor.with_events(tid, syscall, (interests, interruption), move |supervisor, interests, events| {
-        indexes
-            .into_iter()
-            .zip(events)
-            .for_each(|(index, events)| pollfds[index].revents = events.bits().cast_signed());
+    supervisor.with_events(tid, syscall, interests, interruption, move |supervisor, interests, events| {
+        for (index, events) in indexes.into_iter().zip(events) {
+            pollfds[index].revents = events.bits().cast_signed();
+        }
         write_revents(supervisor.memory(tid), address, &pollfds)?;
         match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
             0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
@@ -61,9 +60,10 @@ fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -
     // Writing all at once is faster, but only `revents` has to be writable.
     memory.write_bytes(address, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>()).or_else(|_| {
         let addresses = (address..).step_by(size_of::<Pollfd>());
-        addresses
-            .zip(pollfds)
-            .try_for_each(|(at, pollfd)| memory.write(field_address!(at, Pollfd, revents), &pollfd.revents))
+        for (at, pollfd) in addresses.zip(pollfds) {
+            memory.write(field_address!(at, Pollfd, revents), &pollfd.revents)?;
+        }
+        Ok(())
     })
 }
 
@@ -77,7 +77,7 @@ pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         interests.push((supervisor.descriptor(tid, fd)?, wanted));
     }
     let select = *syscall;
-    supervisor.with_events(tid, syscall, (interests, interruption), move |supervisor, interests, events| {
+    supervisor.with_events(tid, syscall, interests, interruption, move |supervisor, interests, events| {
         let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
         if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
             supervisor.update_select_timeout(tid, &select, deadline);
@@ -123,11 +123,12 @@ impl FdSets {
     }
 
     fn write(&self, supervisor: &Supervisor, tid: Tid) -> Result<(), Errno> {
-        self.0.iter().try_for_each(|(address, words)| {
+        for (address, words) in &self.0 {
             supervisor
                 .memory(tid)
-                .write_bytes(*address, &words.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())
-        })
+                .write_bytes(*address, &words.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())?;
+        }
+        Ok(())
     }
 }
 

@@ -84,7 +84,8 @@ fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, 
                 supervisor.write_scratch(tid, &Pollfd { fd: file.fd.0, events: libc::POLLIN, revents: 0 }.to_bytes());
             let read = *syscall;
             execute(syscall.replaced_by(libc::SYS_poll, [pollfd, 1, 0, 0, 0, 0]), move |supervisor, ready| {
-                (ready == 0).then(|| wait_for_data(supervisor, tid, &read, file)).flatten().unwrap_or_else(|| {
+                let wait = if ready == 0 { wait_for_data(supervisor, tid, &read, file) } else { None };
+                wait.unwrap_or_else(|| {
                     supervisor.tasks[tid].read_is_ready = true;
                     Ok(Restart { transferred: 0 })
                 })
@@ -126,7 +127,8 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
 
 /// Returns after how long the read of a terminal returns 0, if it is set up that way. See termios(3).
 fn terminal_timeout(file: &Descriptor) -> Option<Nanoseconds> {
-    let settings = tcgetattr(file.dup.as_ref().filter(|_| matches!(file.kind, FileKind::Device))?).ok()?;
+    let FileKind::Device = file.kind else { return None };
+    let settings = tcgetattr(file.dup.as_ref()?).ok()?;
     let has_timeout =
         !settings.local_modes.contains(LocalModes::ICANON) && settings.special_codes[SpecialCodeIndex::VMIN] == 0;
     has_timeout.then(|| u64::from(settings.special_codes[SpecialCodeIndex::VTIME]) * 100 * MILLISECOND)

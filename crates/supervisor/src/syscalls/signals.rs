@@ -173,10 +173,16 @@ impl Supervisor {
         self.note_termination_request(sender, recipients, signal);
         let killed: Vec<_> =
             recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
-        killed.iter().for_each(|pid| self.release_robust_futexes_of(*pid));
+        for pid in &killed {
+            self.release_robust_futexes_of(*pid);
+        }
         if killed.is_empty() && signal != Signal::NONE {
-            recipients.iter().for_each(|pid| self.interrupt_process(*pid, signal));
-            recipients.iter().for_each(|pid| self.end_group_stop(*pid, signal));
+            for pid in recipients {
+                self.interrupt_process(*pid, signal);
+            }
+            for pid in recipients {
+                self.end_group_stop(*pid, signal);
+            }
         }
         send_and_await_killed(rewritten, killed)
     }
@@ -263,7 +269,7 @@ impl Supervisor {
     fn on_group_stop(&mut self, tid: Tid) -> io::Result<()> {
         // The thread may be about to restart a syscall, and has to remember its deadline.
         let interrupted = self.tasks[tid].interrupted.take();
-        self.block(tid, Registers::of(tid)?, Stop::SyscallExit, (WaitReason::GroupStop, None));
+        self.block(tid, Registers::of(tid)?, Stop::SyscallExit, WaitReason::GroupStop, None);
         self.tasks[tid].interrupted = interrupted;
         let pid = self.tasks[tid].pid;
         let mut others = self.tasks.threads_of(pid);
@@ -272,7 +278,9 @@ impl Supervisor {
         if others.is_empty() {
             self.notify_parent(pid);
         }
-        others.into_iter().for_each(|tid| self.interrupt(tid));
+        for tid in others {
+            self.interrupt(tid);
+        }
         Ok(())
     }
 
@@ -281,7 +289,9 @@ impl Supervisor {
         if signal == Signal::SIGCONT {
             let mut stopped = self.tasks.threads_of(pid);
             stopped.retain(|tid| self.is_in_group_stop(*tid));
-            stopped.into_iter().for_each(|tid| self.make_runnable(tid, Resume::Continue));
+            for tid in stopped {
+                self.make_runnable(tid, Resume::Continue);
+            }
         }
     }
 

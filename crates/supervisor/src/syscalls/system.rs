@@ -72,7 +72,9 @@ pub fn getgroups(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Ha
 }
 
 pub fn getcpu(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    syscall.args()[..2].iter().try_for_each(|address| supervisor.memory(tid).write_optional(*address, &0_u32))?;
+    for address in &syscall.args()[..2] {
+        supervisor.memory(tid).write_optional(*address, &0_u32)?;
+    }
     Ok(Return(0))
 }
 
@@ -120,7 +122,9 @@ pub fn priority(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
     if values().any(|old| nice < old) {
         return Err(Errno::ACCESS);
     }
-    threads.into_iter().for_each(|tid| supervisor.tasks[tid].nice = nice);
+    for tid in threads {
+        supervisor.tasks[tid].nice = nice;
+    }
     Ok(Return(0))
 }
 

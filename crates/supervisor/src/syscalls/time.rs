@@ -141,6 +141,9 @@ impl Supervisor {
 
     /// Reads a relative timeout, which may be null, and returns its deadline.
     pub fn read_deadline(&self, tid: Tid, timeout: Address) -> Result<Option<Nanoseconds>, Errno> {
-        (timeout != NULL).then(|| Ok(self.clock.deadline_after(read_sleep_time(self, tid, timeout)?))).transpose()
+        if timeout == NULL {
+            return Ok(None);
+        }
+        Ok(Some(self.clock.deadline_after(read_sleep_time(self, tid, timeout)?)))
     }
 }

@@ -74,8 +74,10 @@ pub fn timer_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
             clock,
             signal: if event.sigev_notify == libc::SIGEV_NONE { Signal::NONE } else { Signal(event.sigev_signo) },
             value: event.sigev_value,
-            thread: (supervisor.tasks.real_tid(VirtualPid(event.sigev_notify_thread_id)))
-                .filter(|_| event.sigev_notify == libc::SIGEV_THREAD_ID),
+            thread: match event.sigev_notify {
+                libc::SIGEV_THREAD_ID => supervisor.tasks.real_tid(VirtualPid(event.sigev_notify_thread_id)),
+                _ => None,
+            },
         },
     };
     memory.write(result, &id.0)?;
@@ -147,7 +149,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let Some(eventfd) = supervisor.descriptor(tid, syscall.fd())?.dup.clone() else {
         return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
     };
-    let absolute = supervisor.timers.timerfd_clock(id).filter(|_| flags & libc::TFD_TIMER_ABSTIME as u64 != 0);
+    let absolute = if flags & libc::TFD_TIMER_ABSTIME as u64 != 0 { supervisor.timers.timerfd_clock(id) } else { None };
     let on_clock_jump = match absolute.is_some_and(ClockId::is_realtime) {
         true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => OnClockJump::Cancel,
         true => OnClockJump::KeepDate,
@@ -237,10 +239,10 @@ impl Supervisor {
 
     /// Fails the read of a timerfd with `ECANCELED` if a jump of the date has cancelled it.
     pub fn check_timerfd_cancelled(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
-        let id = self.timers.has_cancelled().then(|| self.timerfd(tid, file.fd).ok()).flatten();
-        let Some(dup) = file.dup.as_ref().filter(|_| id.is_some_and(|id| self.timers.take_cancelled(id))) else {
+        let Some(dup) = &file.dup else { return Ok(()) };
+        if !self.timers.has_cancelled() || !self.timerfd(tid, file.fd).is_ok_and(|id| self.timers.take_cancelled(id)) {
             return Ok(());
-        };
+        }
         // The jump has made it readable.
         rustix::io::read(dup, &mut [0; size_of::<u64>()])?;
         Err(Errno::CANCELED)
@@ -283,11 +285,11 @@ impl Supervisor {
         match self.timers.posix_timer(id).and_then(|timer| timer.thread) {
             Some(tid) => self.interrupt(tid),
             // If all threads block the signal, one has to run all the same, to make it pending.
-            None => self
-                .recipient_thread(pid, signal)
-                .or(self.tasks[pid].threads.first().copied())
-                .into_iter()
-                .for_each(|tid| self.interrupt(tid)),
+            None => {
+                if let Some(tid) = self.recipient_thread(pid, signal).or(self.tasks[pid].threads.first().copied()) {
+                    self.interrupt(tid);
+                }
+            }
         }
     }
 

@@ -89,8 +89,8 @@ impl Supervisor {
 
     /// Returns the deadline that `SO_RCVTIMEO` or `SO_SNDTIMEO` sets for a syscall that blocks now.
     pub fn socket_deadline(&self, file: &Descriptor, direction: Timeout) -> Option<Nanoseconds> {
-        let dup = file.dup.as_ref().filter(|_| matches!(file.kind, FileKind::Socket { .. }))?;
-        let timeout = socket_timeout(dup, direction).ok()??;
+        let FileKind::Socket { .. } = file.kind else { return None };
+        let timeout = socket_timeout(file.dup.as_ref()?, direction).ok()??;
         Some(self.clock.now().saturating_add(u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX)))
     }
 
@@ -138,8 +138,10 @@ impl Supervisor {
         if syscall.was_interrupted() {
             return syscall.can_have_trap_mark().then_some(0);
         }
-        let is_write = [libc::SYS_write, libc::SYS_writev].contains(&syscall.number());
-        let total = Iovec::total_length(&self.buffers_of(tid, syscall).filter(|_| is_write)?);
+        if ![libc::SYS_write, libc::SYS_writev].contains(&syscall.number()) {
+            return None;
+        }
+        let total = Iovec::total_length(&self.buffers_of(tid, syscall)?);
         let is_blocking = !self.descriptor(tid, syscall.fd()).ok()?.flags(tid).contains(OFlags::NONBLOCK);
         u64::try_from(syscall.result()).ok().filter(|written| is_blocking && (1..total).contains(written))
     }

@@ -163,8 +163,10 @@ pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handle
     let has_credentials = || file.dup.as_ref().is_some_and(|dup| socket_passcred(dup) == Ok(true));
     let message = (syscall.number() == libc::SYS_recvmsg && has_credentials()).then_some(syscall.args()[1]);
     let is_accept = is_accept(syscall);
-    let buffer = AddressBuffer::of(supervisor, tid, syscall)
-        .filter(|_| is_accept || peer_of(&file).and_then(without_prefix).is_some());
+    let buffer = match AddressBuffer::of(supervisor, tid, syscall) {
+        Some(buffer) if is_accept || peer_of(&file).and_then(without_prefix).is_some() => Some(buffer),
+        _ => None,
+    };
     if message.is_none() && buffer.is_none() {
         return Ok(PassThrough);
     }

@@ -31,7 +31,8 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     supervisor.note_hidden_write(&file);
     match &file.kind {
         FileKind::Regular if syscall.args()[2] != 0 => supervisor.write_to_disk(
-            (tid, syscall),
+            tid,
+            syscall,
             &file,
             |it| request_of_write(it, tid, syscall),
             |supervisor| {
@@ -89,7 +90,8 @@ fn write_to_socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, f
         return netlink::send(supervisor, tid, syscall, cookie).map(Return);
     }
     let has_header = syscall.number() == libc::SYS_sendmsg && syscall.args()[1] != NULL;
-    match has_header.then(|| supervisor.patch_credentials(tid, syscall)).flatten() {
+    let credentials = if has_header { supervisor.patch_credentials(tid, syscall) } else { None };
+    match credentials {
         Some(patch) => execute(*syscall, move |supervisor, _| {
             supervisor.tasks.process_of(tid).memory.poke(patch.address, &patch.virtual_pid.0);
             Ok(PassThrough)
@@ -147,7 +149,8 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         return handled;
     }
     supervisor.write_to_disk(
-        (tid, syscall),
+        tid,
+        syscall,
         &to,
         |it| request_of_copy(it, tid, syscall, &from),
         |supervisor| splice_in_kernel(supervisor, (tid, syscall), [Rc::clone(&from), Rc::clone(&to)], flags),
@@ -207,7 +210,8 @@ pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     supervisor.check_disk_read(tid, &source)?;
     let inode = target.inode;
     supervisor.write_to_disk(
-        (tid, syscall),
+        tid,
+        syscall,
         &target,
         |it| request_of_copy(it, tid, syscall, &source),
         |_| {
