@@ -15,6 +15,8 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use splitbrain_container::{SUPERVISOR_COMMAND, SupervisorConfig, encode_config};
+
 /// The program that is measured.
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// How many times each figure is measured.
@@ -76,10 +78,8 @@ fn cost_of_virtual_time() {
         ("Python with asyncio", &["python3", "benches/echo_servers.py", "asyncio"]),
         ("Node.js", &["node", "tests/maelstrom/ways_to_begin.js", "plain"]),
     ];
-    let supervise = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 60000 \
-        --date 2000-01-01 --date-offset 0 --file-times /dev/null --";
     for (language, words) in programs {
-        let supervised = [&[MASTER], &*supervise.split(' ').collect::<Vec<_>>(), words].concat();
+        let supervised = [&[MASTER], &SUPERVISOR_COMMAND[1..], words].concat();
         let ways = [(words, EACH_MILLISECOND), (words, Duration::ZERO), (&*supervised, Duration::ZERO)];
         let turns: Vec<_> = (0..RUNS).map(|_| ways.map(|(words, pause)| microseconds_an_echo(words, pause))).collect();
         let medians = [0, 1, 2].map(|way| {
@@ -104,6 +104,21 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
     command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut server = command.spawn().expect("the server starts");
     let (mut input, output) = (server.stdin.take().expect("a pipe"), server.stdout.take().expect("a pipe"));
+    if words[0] == MASTER {
+        let config = SupervisorConfig {
+            name: "n0".parse().unwrap(),
+            now: Default::default(),
+            date: Default::default(),
+            seed: 1,
+            incarnation: 0,
+            step_limit_ms: 60_000,
+            file_times: "/dev/null".into(),
+            options: Default::default(),
+            network: None,
+            disk: None,
+        };
+        input.write_all(encode_config(&config).as_bytes()).expect("it reads");
+    }
     let mut answers = BufReader::new(output).lines();
     let mut ask = |step: u64, body: &str| {
         let head = format!(r#""src":"c1","dest":"n0","now":{},"step":{step}"#, step * 1_000);

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use splitbrain_container::{SUPERVISOR_COMMAND, SupervisorConfig, encode_config};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
@@ -64,12 +65,22 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
 #[ignore = "slow"]
 fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
-    let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 \
-        --date 2000-01-01 --date-offset 0 --file-times /dev/null -- sh -c";
+    let config = SupervisorConfig {
+        name: "n0".parse().unwrap(),
+        now: Default::default(),
+        date: Default::default(),
+        seed: 1,
+        incarnation: 0,
+        step_limit_ms: 1_000_000,
+        file_times: "/dev/null".into(),
+        options: Default::default(),
+        network: None,
+        disk: None,
+    };
     let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} counts-in-init");
-    supervisor.args(options.split(' ')).arg(program).env("SPLITBRAIN_TURN_SECONDS", "1");
+    supervisor.args(&SUPERVISOR_COMMAND[1..]).args(["sh", "-c", &program]).env("SPLITBRAIN_TURN_SECONDS", "1");
     let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
-    let said = golden(&Run::begin(&mut supervisor, format!("{init}\n")).end());
+    let said = golden(&Run::begin(&mut supervisor, format!("{}{init}\n", encode_config(&config))).end());
     assert!(said.contains(r#""reason":"is computing without ever blocking, at wrong.py:18 in handle""#), "{said}");
     assert!(said.ends_with("stderr:\n"), "the log has no dump: {said}");
 }

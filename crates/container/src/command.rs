@@ -18,6 +18,9 @@ pub const TURN_SECONDS: &str = "SPLITBRAIN_TURN_SECONDS";
 /// The first words of the command line of a sandbox's own processes.
 pub const SANDBOX_COMMAND: [&str; 5] = ["/proc/self/exe", "node", "--parent", "0", "sandbox"];
 
+/// The first words of the command line of a supervisor. Those of its program follow.
+pub const SUPERVISOR_COMMAND: [&str; 6] = ["/proc/self/exe", "node", "--parent", "0", "supervise", "--"];
+
 /// Returns a command that runs the program `master` as a node process, which ends when the process `parent` ends. The
 /// caller appends the role of the process and the arguments of that role.
 pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {

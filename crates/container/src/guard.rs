@@ -26,6 +26,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::{Pid, dup2_stdin, dup2_stdout, setpgid};
 use rustix::process::WaitOptions;
+use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
@@ -33,7 +34,7 @@ use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::namespaces::{NetworkPlace, start_in_namespaces};
+use crate::namespaces::{MountConfig, NetworkPlace, enter_private_folders, start_in_namespaces};
 use crate::process_tree::{adopt_orphans, end_children, exit_status, follow, follow_parent, reap_all_but};
 
 /// The signal that ends a guard and all processes below it. It comes from the master, or from the kernel when the
@@ -46,13 +47,26 @@ pub const PAUSE: Signal = Signal::SIGTSTP;
 /// without handlers, so the master sends it only after the program has answered.
 pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
 
+/// The configuration of a guard.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct GuardConfig {
+    /// The thread on whose CPUs the program runs after [`JOIN_PROCESSOR`].
+    pub master_thread: i32,
+    /// What it starts.
+    pub guarded: Guarded,
+    /// The private directories that it enters first.
+    pub mounts: Option<MountConfig>,
+}
+
 /// What a guard starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Guarded {
     /// A program under test, which keeps only [`SERVER_CAPABILITIES`].
     Program,
     /// A supervisor or a sandbox. It needs more capabilities, and drops them for the program that it starts.
     Helper,
+    /// The sandbox of a build: a helper whose standard input is `/dev/null`.
+    Build,
 }
 
 /// The reason for which [`watch`] returned.
@@ -64,14 +78,18 @@ enum WatchEnd {
 }
 
 /// Runs a program until it ends or the process `master`, the parent of this process, ends; then kills all processes
-/// that the program has left. After [`JOIN_PROCESSOR`] the program runs on the CPUs of the thread
-/// `master_thread`. Returns the program's exit code. If a signal killed the program, the same signal kills this
-/// process.
+/// that the program has left. Returns the program's exit code, or dies of the same signal as the program.
 ///
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
-pub fn guard(master: i32, master_thread: i32, guarded: Guarded, words: &[String]) -> io::Result<ExitCode> {
-    guard_over(master, master_thread, || start(guarded, words))
+pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
+    if let Some(mounts) = &config.mounts
+        && !enter_private_folders(mounts)?
+    {
+        // The master has the reason, and starts another guard. The log of the node is no place for it.
+        return Ok(ExitCode::FAILURE);
+    }
+    guard_over(master, config.master_thread, || start(config.guarded, words))
 }
 
 /// Runs a program in a network namespace of its own, and guards it as [`guard`] does.
@@ -115,6 +133,7 @@ fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
             let ready = ready.and_then(|()| match guarded {
                 Guarded::Program => keep_capabilities(SERVER_CAPABILITIES),
                 Guarded::Helper => Ok(()),
+                Guarded::Build => Ok(dup2_stdin(&null)?),
             });
             eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
             exit(1)

@@ -3,6 +3,7 @@
 //!
 //! - `guard.rs` starts the program, and kills every process that the program leaves behind. `process_tree.rs` finds
 //!   these processes. `command.rs` builds the command lines of guards and nodes.
+//! - `config.rs` passes a helper process its configuration, such as that in `supervisor_config.rs`.
 //! - `namespaces.rs` gives a program a network namespace, `private_folders.rs` gives it a private `/tmp`, and `relay.rs`
 //!   forwards connections out of that namespace.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -14,6 +15,7 @@
 
 mod capabilities;
 mod command;
+mod config;
 mod descriptors;
 mod guard;
 mod host_errors;
@@ -26,18 +28,20 @@ mod relay;
 mod removal;
 mod sandbox;
 mod socket_filter;
+mod supervisor_config;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-pub use command::{SANDBOX_COMMAND, SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
+pub use command::{
+    SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, name_this_process, node_command,
+};
+pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
-pub use guard::{END, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, guard_with_network, not_started};
+pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, guard_with_network, not_started};
 pub use host_errors::{full_file_system, is_refusal, refusal};
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
-pub use namespaces::{
-    NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, enter_private_folders, run_first_process, run_in_namespaces,
-};
+pub use namespaces::{MountConfig, NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces};
 pub use node_user::NodeUser;
-pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, SharedFolders, leads_to_machine};
+pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, leads_to_machine};
 pub use process_tree::{Orphans, follow_parent};
 pub use relay::{RelayRoute, relay};
 pub use removal::remove_after_master;
@@ -46,3 +50,4 @@ pub use sandbox::{
     is_disk_full, limit_folder, run_in_sandbox,
 };
 pub use socket_filter::restrict_socket_families;
+pub use supervisor_config::{AdapterCommands, DiskConfig, NetworkConfig, SupervisorConfig};

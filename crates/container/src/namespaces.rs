@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::{env, fs};
 
@@ -31,17 +31,19 @@ use rustix::thread::{
     CapabilitySet, ThreadNameSpaceType, capabilities, configure_capability_in_ambient_set,
     move_into_thread_name_spaces, set_capabilities,
 };
+use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::ipv6_of;
 use splitbrain_core::wire::supervisor::crash_signal;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::command::own_command;
+use crate::config::RawPath;
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::host_errors::{is_refusal, refusal, while_trying};
 use crate::node_user::NodeUser;
-use crate::private_folders::{SharedFolders, mount_private_folders};
+use crate::private_folders::mount_private_folders;
 use crate::relay::{RelayHandle, RelayRoute};
 use crate::socket_filter::restrict_socket_families;
 
@@ -60,7 +62,7 @@ const WITHOUT_NETWORK: CloneFlags =
 pub const REFUSED: u8 = 0;
 
 /// The namespaces in which a program runs: its name, address and directories.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NetworkPlace {
     /// The host name, which is the name of the node.
     pub name: String,
@@ -68,12 +70,25 @@ pub struct NetworkPlace {
     pub address: Ipv4Addr,
     /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Next to it are
     /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
-    pub hosts: PathBuf,
+    pub hosts: RawPath,
     /// The directories that the node shares with the user and with other nodes, also if they are below a private
     /// directory.
-    pub shared: Vec<PathBuf>,
+    pub shared: Vec<RawPath>,
     /// The services outside of the run that the node may reach.
     pub outside: Vec<RelayRoute>,
+}
+
+/// The private directories of a node in virtual time.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MountConfig {
+    /// The host name, which is the name of the node.
+    pub name: String,
+    /// The directories that stay shared with the user and with other nodes, as absolute paths.
+    pub shared: Vec<RawPath>,
+    /// The directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
+    pub nodes: RawPath,
+    /// The user that the script has named.
+    pub user: Option<String>,
 }
 
 /// Starts a program in namespaces of its own. Without `words`, only the first process of the namespaces runs there.
@@ -128,10 +143,10 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
         let group = getegid().as_raw();
         let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
     }
-    mount_bind(&place.hosts, "/etc/hosts")
+    mount_bind(&*place.hosts, "/etc/hosts")
         .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
-    let directories = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None }, None)
-        .map_err(while_trying("mount private directories"))?;
+    let directories =
+        mount_private_folders(kept, &place.shared, None, None).map_err(while_trying("mount private directories"))?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
             .map_err(while_trying("mount files over those in /etc"))?;
@@ -184,7 +199,7 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
 }
 
 /// Makes this process the user. It may have a single thread only, and can no longer mount afterwards.
-fn become_user(user: &NodeUser) -> io::Result<()> {
+fn become_user(user: NodeUser<'_>) -> io::Result<()> {
     let (outer_user, outer_group) = (geteuid().as_raw(), getegid().as_raw());
     create_namespaces(CloneFlags::CLONE_NEWUSER)?;
     map_ids(user.id(), user.id(), outer_user, outer_group)?;
@@ -227,7 +242,9 @@ fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) -> io::Resu
 ///
 /// # Errors
 /// The master is gone.
-pub fn enter_private_folders(name: &str, shared: &SharedFolders, user: Option<&NodeUser>) -> io::Result<bool> {
+pub(super) fn enter_private_folders(config: &MountConfig) -> io::Result<bool> {
+    let MountConfig { name, shared, nodes, user } = config;
+    let user = user.as_deref().map(|name| NodeUser { name });
     let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let (_, mut files) = receive_descriptors(&master, &mut [0])?;
     dup2_stdin(files.pop().ok_or_else(|| io::Error::other("`master` did not send a pipe"))?)?;
@@ -237,8 +254,8 @@ pub fn enter_private_folders(name: &str, shared: &SharedFolders, user: Option<&N
             // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
             limit_bounding_set(SERVER_CAPABILITIES)?;
         }
-        let directories =
-            mount_private_folders(files.pop(), shared, user).map_err(while_trying("mount private directories"))?;
+        let directories = mount_private_folders(files.pop(), shared, Some(nodes), user)
+            .map_err(while_trying("mount private directories"))?;
         if let Some(user) = user {
             become_user(user)?;
         }

@@ -14,13 +14,13 @@ const ORDINARY_ID: u32 = 1_000;
 const NOBODY: (&str, u32) = ("nobody", 65_534);
 
 /// The only user of a node. Its group has the same name and id.
-#[derive(Clone, Debug)]
-pub struct NodeUser {
+#[derive(Clone, Copy, Debug)]
+pub struct NodeUser<'a> {
     /// The login name.
-    pub name: String,
+    pub name: &'a str,
 }
 
-impl NodeUser {
+impl NodeUser<'_> {
     /// Returns the uid, which is also the gid.
     #[must_use]
     pub fn id(&self) -> u32 {
@@ -30,7 +30,7 @@ impl NodeUser {
     /// Returns the environment variables that `login` would set.
     #[must_use]
     pub fn variables(&self) -> [(&'static str, &str); 3] {
-        [("HOME", HOME_FOLDER), ("LOGNAME", &self.name), ("USER", &self.name)]
+        [("HOME", HOME_FOLDER), ("LOGNAME", self.name), ("USER", self.name)]
     }
 
     /// Returns the content of `/etc/passwd`.
@@ -51,6 +51,6 @@ impl NodeUser {
 
     fn accounts(&self) -> impl Iterator<Item = (&str, u32)> {
         let others = [(ROOT, 0), NOBODY].into_iter().filter(|(name, _)| *name != self.name);
-        [(self.name.as_str(), self.id())].into_iter().chain(others)
+        [(self.name, self.id())].into_iter().chain(others)
     }
 }

@@ -19,6 +19,7 @@ use std::{env, fs, io};
 use rustix::fs::CWD;
 use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
 
+use crate::config::RawPath;
 use crate::node_user::{HOME_FOLDER, NodeUser};
 
 /// Where a node finds the directories of the host that the private ones cover.
@@ -37,27 +38,18 @@ const HOME_IN_TMP: &str = ".splitbrain-home";
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
 
-/// The directories of the host that a node with private directories has.
-#[derive(Clone, Debug)]
-pub struct SharedFolders {
-    /// Those that stay where they are, as absolute paths.
-    pub in_place: Vec<PathBuf>,
-    /// The directory that becomes [`FOLDER_OF_NODES`].
-    pub nodes: Option<PathBuf>,
-}
-
 /// Mounts private directories in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
 /// [`PRIVATE_DIRECTORIES`], of which the first can be mounted again at the next start.
 pub(super) fn mount_private_folders(
     kept: Option<OwnedFd>,
-    shared: &SharedFolders,
-    user: Option<&NodeUser>,
+    shared: &[RawPath],
+    nodes: Option<&RawPath>,
+    user: Option<NodeUser<'_>>,
 ) -> io::Result<[OwnedFd; 3]> {
     let here = env::current_dir();
-    let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
+    let nodes = nodes.map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
     // A working directory that this user cannot enter has no second path.
     let project = if nodes.is_some() { copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok() } else { None };
-    let shared = &shared.in_place;
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);
     mount_run_folder(user)?;
@@ -140,7 +132,7 @@ impl CoveredFolder {
     }
 
     /// Mounts the entries with shared directories at their own places, and links the others that `is_linked` chooses.
-    fn uncover(&self, shared: &[PathBuf], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
+    fn uncover(&self, shared: &[RawPath], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
         let below: Vec<_> = shared.iter().filter_map(|folder| folder.strip_prefix(&self.path).ok()).collect();
         if below.contains(&Path::new("")) {
             // All of the directory is shared.
@@ -169,7 +161,7 @@ impl CoveredFolder {
 }
 
 /// Mounts an empty `/run`, with the directories and links that the host has there.
-fn mount_run_folder(user: Option<&NodeUser>) -> io::Result<()> {
+fn mount_run_folder(user: Option<NodeUser<'_>>) -> io::Result<()> {
     let run = fs::canonicalize("/run")?;
     let device = fs::metadata(&run)?.dev();
     let mut found = Vec::new();

@@ -4,50 +4,31 @@
 //! the node's network, and sends it to the relay. The relay accepts connections there, and connects each of them with
 //! the service.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::net::{SocketAddrV4, TcpListener};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::process::Stdio;
-use std::str::FromStr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::TcpStream;
 
 use crate::command::own_command;
+use crate::config::encode_config;
 use crate::descriptors::{receive_descriptors, send_descriptors};
 
 /// The pause after a connection could not be accepted, for instance because too many files are open.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A service outside of the run, and the address at which a node reaches it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RelayRoute {
     /// The address in the node's own loopback network.
     pub from: SocketAddrV4,
     /// The host and the port of the service, as the host resolves them.
     pub to: (String, u16),
-}
-
-impl std::fmt::Display for RelayRoute {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (host, port) = &self.to;
-        write!(formatter, "{}={host}:{port}", self.from)
-    }
-}
-
-impl FromStr for RelayRoute {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let read = || {
-            let (from, to) = text.split_once('=')?;
-            let (host, port) = to.rsplit_once(':')?;
-            Some(Self { from: from.parse().ok()?, to: (host.to_owned(), port.parse().ok()?) })
-        };
-        read().ok_or("expected ADDRESS:PORT=HOST:PORT")
-    }
 }
 
 /// The guard's connection to a relay. The relay ends when this is dropped.
@@ -61,8 +42,9 @@ impl RelayHandle {
     pub fn start(routes: &[RelayRoute]) -> io::Result<Self> {
         let (socket, theirs) = UnixStream::pair()?;
         let mut command = own_command(std::process::id());
-        command.arg("relay").arg("--").args(routes.iter().map(ToString::to_string));
+        command.arg("relay");
         command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
+        (&socket).write_all(encode_config(&routes).as_bytes())?;
         Ok(Self { socket, routes: routes.to_vec() })
     }
 
@@ -89,7 +71,7 @@ pub fn relay(routes: &[RelayRoute]) -> io::Result<()> {
         // No socket comes if the guard has ended, or could not make the network.
         let Some(listener) = listeners.pop().map(TcpListener::from) else { return Ok(()) };
         listener.set_nonblocking(true)?;
-        runtime.spawn(serve(tokio::net::TcpListener::from_std(listener)?, route.to.clone()));
+        runtime.spawn(serve(tokio::net::TcpListener::from_std(listener)?, route.clone()));
     }
     guard.set_nonblocking(true)?;
     let mut guard = tokio::net::UnixStream::from_std(guard)?;
@@ -98,12 +80,12 @@ pub fn relay(routes: &[RelayRoute]) -> io::Result<()> {
 }
 
 /// Accepts connections for one service, and forwards each of them in a task of its own.
-async fn serve(listener: tokio::net::TcpListener, service: (String, u16)) {
+async fn serve(listener: tokio::net::TcpListener, route: RelayRoute) {
     loop {
         match listener.accept().await {
-            Ok((connection, _)) => drop(tokio::spawn(carry(connection, service.clone()))),
+            Ok((connection, _)) => drop(tokio::spawn(forward(connection, route.clone()))),
             Err(error) => {
-                let (host, port) = &service;
+                let (host, port) = &route.to;
                 eprintln!("{host}:{port}, outside of the run, gets no more connections for now: {error}");
                 tokio::time::sleep(PAUSE).await;
             }
@@ -113,15 +95,16 @@ async fn serve(listener: tokio::net::TcpListener, service: (String, u16)) {
 
 /// Forwards one connection. If the service fails or cannot be reached, the node gets a reset, which it cannot take for
 /// an ordinary end of the stream.
-async fn carry(mut inside: TcpStream, (host, port): (String, u16)) {
-    let carried = match TcpStream::connect((&*host, port)).await {
+async fn forward(mut inside: TcpStream, route: RelayRoute) {
+    let (host, port) = route.to;
+    let forwarded = match TcpStream::connect((&*host, port)).await {
         Ok(mut outside) => copy_bidirectional(&mut inside, &mut outside).await.map(drop),
         Err(error) => {
             eprintln!("{host}:{port}, outside of the run, cannot be reached: {error}");
             Err(error)
         }
     };
-    if carried.is_err() {
+    if forwarded.is_err() {
         // Without lingering the kernel resets the connection when it is closed. An error means that the node has closed
         // it already.
         let _ = inside.set_zero_linger();

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_container::{
-    ExceededLimit, Orphans, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent, full_file_system,
-    is_refusal, node_command, refusal,
+    ExceededLimit, GuardConfig, Guarded, Orphans, ResourceLimits, Sandbox, SandboxReport, encode_config,
+    enter_own_mounts, follow_parent, full_file_system, is_refusal, node_command, refusal, send_configs,
 };
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
 use splitbrain_core::gap::Gap;
@@ -182,10 +182,12 @@ fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io
     let job = std::process::id();
     let mut shell = node_command("/proc/self/exe", job);
     fix_environment(&mut shell);
-    shell.args(["guard", "--thread", &job.to_string(), "--helper", "--"]).process_group(0);
+    shell.args(["guard", "--"]).process_group(0);
     shell.args(sandbox_command(&sandbox)?).args(["sh", "-c", command]);
-    shell.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    let (end, log) = (shell.status()?, beginning_of(&folder.join("log")));
+    let mut guard = shell.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()?;
+    let config = GuardConfig { master_thread: job.cast_signed(), guarded: Guarded::Build, mounts: None };
+    send_configs(&mut guard, &encode_config(&config));
+    let (end, log) = (guard.wait()?, beginning_of(&folder.join("log")));
     if let Some(full) = (!end.success()).then(|| full_file_system(&boxes.folder)).flatten() {
         return Err(full);
     }

@@ -2,7 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
@@ -12,9 +12,12 @@ use std::rc::{Rc, Weak};
 
 use nix::unistd::{Pid, gettid};
 use splitbrain_container::{
-    FOLDER_OF_NODES, Guarded, NodeUser, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
+    DiskConfig, FOLDER_OF_NODES, GuardConfig, Guarded, MountConfig, NetworkConfig, NodeUser, RawPath, SMALL_ALLOCATOR,
+    SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
+    send_descriptors,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::fixed_modes;
@@ -63,24 +66,38 @@ pub(super) struct Launcher {
 
 /// What a node with private folders finds in them.
 pub(super) struct PrivateFolders<'a> {
-    /// The folders that it shares with the user and other nodes all the same.
-    pub shared: Vec<PathBuf>,
-    /// The folder of all nodes, which is [`FOLDER_OF_NODES`] there.
-    pub nodes: PathBuf,
+    pub mounts: MountConfig,
     /// The `/tmp` of the node's last start.
     pub kept_tmp: Option<&'a OwnedFd>,
-    /// The user that the script has named.
-    pub user: Option<NodeUser>,
     /// The option of `run` that cannot work without private folders.
     pub needed_by: Option<&'static str>,
 }
 
 impl PrivateFolders<'_> {
-    /// Returns a word in which the folder of all nodes has the name that it has for such a node.
-    fn renamed(&self, word: &OsStr) -> OsString {
-        match (word.to_str(), self.nodes.to_str()) {
-            (Some(word), Some(nodes)) => word.replace(nodes, FOLDER_OF_NODES).into(),
-            _ => word.into(),
+    /// Rewrites host paths in an argument to the node's mount point.
+    fn renamed(&self, word: &str) -> String {
+        word.replace(&*self.mounts.nodes.to_string_lossy(), FOLDER_OF_NODES)
+    }
+
+    /// Rewrites the host paths in a configuration.
+    fn rename_in(&self, config: &mut SupervisorConfig) {
+        let mut paths = vec![&mut config.file_times];
+        paths.extend(config.disk.as_mut().map(|disk| &mut disk.log_file));
+        if let Some(network) = &mut config.network {
+            paths.extend([&mut network.hosts, &mut network.output_directory]);
+            paths.extend(network.project_directory.iter_mut().chain(&mut network.working_directory));
+            let mut commands: Vec<_> = network.adapters.values_mut().collect();
+            if let Some(Access::Commands(ClientCommands { read, write })) = &mut network.access {
+                commands.extend([read, write]);
+            }
+            for word in commands.into_iter().flatten() {
+                *word = self.renamed(word);
+            }
+        }
+        for path in paths {
+            if let Ok(inside) = path.strip_prefix(&self.mounts.nodes) {
+                *path = Path::new(FOLDER_OF_NODES).join(inside).into();
+            }
         }
     }
 }
@@ -138,61 +155,59 @@ impl Launcher {
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
     pub fn start(&self, timekeeping: Runtime) -> Result<NodePipes, SystemError> {
         match self.user_program() {
-            Some(program) => self.spawn(self.program_command(program, timekeeping)?, NodeProcess::Guard),
-            None => self.spawn(self.own_node_command()?, NodeProcess::Node),
+            Some(program) => self.start_program(program, timekeeping),
+            None => self.spawn(self.own_node_command()?, NodeProcess::Node, ""),
         }
     }
 
-    /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands. `place`
-    /// are the options that tell the supervisor where the node is. Returns the node's private directories.
+    /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands.
+    /// Returns the node's private directories.
     /// Without `folders`, or if the kernel refuses them, the node has the folders of this machine.
     ///
     /// # Errors
     /// See [`Launcher::start`]. The kernel may also refuse folders that an option needs.
     pub fn start_with_network(
         &self,
-        place: &[String],
+        network: NetworkConfig,
         variables: &[(String, String)],
         words: &[String],
         folders: Option<PrivateFolders<'_>>,
     ) -> Result<(NodePipes, Option<[OwnedFd; 3]>), SystemError> {
         let mut guarded = self.confining_command()?;
-        guarded.extend(self.supervisor());
-        guarded.extend(place.iter().map(OsString::from));
-        guarded.push("--".into());
+        guarded.extend(SUPERVISOR_COMMAND.map(OsString::from));
         guarded.extend(words.iter().map(OsString::from));
+        let config = self.supervisor_config(Some(network));
         if let Some(folders) = folders {
-            let mut command = self.guard_command(Guarded::Helper)?;
-            command.arg("--name").arg(self.name.to_string()).arg("--nodes").arg(&folders.nodes);
-            for folder in &folders.shared {
-                command.arg("--shared").arg(folder);
-            }
-            if let Some(user) = &folders.user {
-                command.arg("--user").arg(&user.name).envs(user.variables());
+            let mut command = self.guard_command()?;
+            if let Some(name) = &folders.mounts.user {
+                command.envs(NodeUser { name }.variables());
                 for variable in PLACES_OF_USER {
                     command.env_remove(variable);
                 }
             }
-            command.arg("--").args(guarded.iter().map(|word| folders.renamed(word)));
-            command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value.as_ref()))));
-            if let Some((pipes, directories)) = self.spawn_with_folders(command, &folders)? {
+            command.args(guarded.iter().map(|word| folders.renamed(&word.to_string_lossy())));
+            command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
+            if let Some((pipes, directories)) = self.spawn_with_folders(command, &folders, config.clone())? {
                 return Ok((pipes, Some(directories)));
             }
         }
-        let mut command = self.guard_command(Guarded::Helper)?;
-        command.arg("--").args(guarded).envs(variables.iter().cloned());
-        Ok((self.spawn(command, NodeProcess::Guard)?, None))
+        let mut command = self.guard_command()?;
+        command.args(guarded).envs(variables.iter().cloned());
+        Ok((self.spawn_supervisor(command, &config)?, None))
     }
 
-    /// Starts a guard that [enters private folders](splitbrain_container::enter_private_folders), and returns it with them.
+    /// Starts a guard that enters private directories, and returns it with them.
     /// Returns `None` if the kernel refuses them, and no option needs them.
     fn spawn_with_folders(
         &self,
         command: Command,
         folders: &PrivateFolders<'_>,
+        mut config: SupervisorConfig,
     ) -> Result<Option<(NodePipes, [OwnedFd; 3])>, SystemError> {
         let log_length = self.log_length();
-        let (child, socket) = spawn_with_socket(command, folders.kept_tmp).map_err(self.not_started())?;
+        folders.rename_in(&mut config);
+        let (mut child, socket) = spawn_with_socket(command, folders).map_err(self.not_started())?;
+        send_configs(&mut child, &encode_config(&config));
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
@@ -226,9 +241,20 @@ impl Launcher {
         SystemError::while_trying(|| format!("start the process of {}", self.name))
     }
 
-    fn spawn(&self, mut command: Command, kind: fn(Pid) -> NodeProcess) -> Result<NodePipes, SystemError> {
+    fn spawn_supervisor(&self, guard: Command, config: &SupervisorConfig) -> Result<NodePipes, SystemError> {
+        self.spawn(guard, NodeProcess::Guard, &(guard_config(Guarded::Helper, None) + &encode_config(config)))
+    }
+
+    fn spawn(
+        &self,
+        mut command: Command,
+        kind: fn(Pid) -> NodeProcess,
+        configs: &str,
+    ) -> Result<NodePipes, SystemError> {
         let log_length = self.log_length();
-        self.take_over(command.spawn().map_err(self.not_started())?, kind, log_length)
+        let mut child = command.spawn().map_err(self.not_started())?;
+        send_configs(&mut child, configs);
+        self.take_over(child, kind, log_length)
     }
 
     /// Returns the length of the log, which holds the lines of earlier incarnations.
@@ -244,34 +270,22 @@ impl Launcher {
         Ok(pipes)
     }
 
-    /// Returns the command line of the supervisor, without what is to run there.
-    fn supervisor(&self) -> impl Iterator<Item = OsString> {
+    fn supervisor_config(&self, network: Option<NetworkConfig>) -> SupervisorConfig {
         let Beginning { now, date, seed, incarnation, .. } = self.beginning;
-        // The supervisor ends a program that computes for ever before the master does, because it can say where.
-        let step_limit = self.watchdog.limit().mul_f32(0.8).as_millis();
-        let words = format!(
-            "/proc/self/exe node --parent 0 supervise --node {} --now {} --seed {seed} --incarnation {} \
-             --step-limit {step_limit} --date {} --date-offset {}",
-            self.name, now.0, incarnation.0, date.start, date.offset
-        );
-        let file_times = ["--file-times".into(), self.file_times.path().into()];
-        let disk = self.disk.iter().flat_map(|(setup, log)| {
-            ["--disk".into(), serde_json::json!(setup).to_string().into(), "--undo-log".into(), log.into()]
-        });
-        // One argument for all stalls could exceed the kernel's limit for a single one.
-        let threads = self.program.threads_of(self.name).into_iter().flat_map(|plan| {
-            let stalls =
-                plan.commands.into_iter().map(|it| ["--stall".into(), serde_json::json!(it).to_string().into()]);
-            [["--random-stalls".into(), plan.is_random.to_string().into()]].into_iter().chain(stalls).flatten()
-        });
-        words
-            .split(' ')
-            .map(OsString::from)
-            .chain(file_times)
-            .chain(threads)
-            .chain(disk)
-            .collect::<Vec<_>>()
-            .into_iter()
+        let spec = self.program.spec_of(self.name).expect("a supervised node has a `run` line");
+        SupervisorConfig {
+            name: self.name,
+            now,
+            date,
+            seed,
+            incarnation: incarnation.0.into(),
+            // The supervisor ends a program that computes forever before the master does, because it can say where.
+            step_limit_ms: self.watchdog.limit().mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
+            file_times: RawPath::from(self.file_times.path()),
+            options: spec.options_of(self.name),
+            network,
+            disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
+        }
     }
 
     /// Starts a program that runs by the wall clock. The master's thread leaves its processor, because such programs
@@ -295,27 +309,29 @@ impl Launcher {
     }
 
     /// Returns the command of a guard, without its program. The program inherits the guard's environment.
-    fn guard_command(&self, guarded: Guarded) -> Result<Command, SystemError> {
+    fn guard_command(&self) -> Result<Command, SystemError> {
         let mut command = self.command("guard")?;
-        command.arg("--thread").arg(gettid().to_string()).args((guarded == Guarded::Helper).then_some("--helper"));
+        command.arg("--");
         Ok(command)
     }
 
-    /// Returns the command of a guard that runs a program of the user's.
-    fn program_command(&self, program: &[String], timekeeping: Runtime) -> Result<Command, SystemError> {
-        let has_helper = self.confinement.is_some() || timekeeping == Runtime::Supervised;
-        let mut command = self.guard_command(if has_helper { Guarded::Helper } else { Guarded::Program })?;
+    /// Starts a user program that has no network, under a guard.
+    fn start_program(&self, program: &[String], timekeeping: Runtime) -> Result<NodePipes, SystemError> {
+        let mut command = self.guard_command()?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
         if timekeeping == Runtime::Shim {
             command.envs(self.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
-        command.arg("--").args(self.confining_command()?);
+        command.args(self.confining_command()?);
+        let words = program.iter().map(|word| fill_in(word, self.name));
         if timekeeping == Runtime::Supervised {
-            command.args(self.supervisor()).arg("--");
+            command.args(SUPERVISOR_COMMAND).args(words);
+            return self.spawn_supervisor(command, &self.supervisor_config(None));
         }
-        command.args(program.iter().map(|word| fill_in(word, self.name)));
-        Ok(command)
+        command.args(words);
+        let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
+        self.spawn(command, NodeProcess::Guard, &guard_config(guarded, None))
     }
 
     /// Returns the command of a node of splitbrain's own.
@@ -364,11 +380,16 @@ impl Launcher {
     }
 }
 
-/// Starts a guard with a socket as its standard input, over which it gets `kept_tmp` and the pipe that takes the socket's
-/// place. The command is dropped here with its end of the socket, so that the socket ends with the guard.
-fn spawn_with_socket(mut command: Command, kept_tmp: Option<&OwnedFd>) -> io::Result<(Child, UnixStream)> {
+fn guard_config(guarded: Guarded, mounts: Option<MountConfig>) -> String {
+    encode_config(&GuardConfig { master_thread: gettid().as_raw(), guarded, mounts })
+}
+
+/// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
+/// pipe that replaces the socket. The command is dropped here, so that the socket ends with the guard.
+fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::Result<(Child, UnixStream)> {
     let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
-    let files: Vec<_> = kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
+    (&socket).write_all(guard_config(Guarded::Helper, Some(folders.mounts.clone())).as_bytes())?;
+    let files: Vec<_> = folders.kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
     // Descriptors travel only with at least one byte.
     send_descriptors(&socket, &files, b"-")?;
     let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;

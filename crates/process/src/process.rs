@@ -14,7 +14,9 @@ use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 
-use splitbrain_container::{FOLDER_OF_NODES, NodeUser, PROJECT_FOLDER, node_command};
+use splitbrain_container::{
+    AdapterCommands, FOLDER_OF_NODES, MountConfig, NetworkConfig, NetworkPlace, PROJECT_FOLDER, RawPath, node_command,
+};
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gap::Gap;
@@ -503,22 +505,22 @@ impl Processes {
         let commands = std::path::absolute(&commands).unwrap_or(commands);
         // Whether the folder can be renamed is not known before the start.
         let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
-        let (mut words, mut variables) = (Vec::new(), vec![(DATA_FOLDER.to_owned(), data.display().to_string())]);
-        let mut place = vec![
-            "--address".to_owned(),
-            if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) }.to_string(),
-            "--hosts".to_owned(),
-            self.hosts.path.display().to_string(),
-            "--commands".to_owned(),
-            commands.display().to_string(),
-        ];
-        place.extend(program.options.user.iter().flat_map(|user| ["--user".to_owned(), user.clone()]));
-        place.extend(self.prepare_project(name, program)?.into_iter().flat_map(|it| ["--project".to_owned(), it]));
+        let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
+        let mut network = NetworkConfig {
+            address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
+            hosts: RawPath::from(&self.hosts.path),
+            output_directory: RawPath::from(&commands),
+            project_directory: self.prepare_project(name, program)?,
+            working_directory: None,
+            access: None,
+            adapters: AdapterCommands::new(),
+        };
         let signs = ReadinessSigns::of(program, name)?;
-        words.extend(program.words_of(name.kind).iter().map(fill_in));
-        let has_terminal = program.has_terminal(name.kind);
-        // Programs then neither move the cursor nor choose colors.
-        variables.extend(has_terminal.then(|| ("TERM".to_owned(), "dumb".to_owned())));
+        let words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();
+        if program.has_terminal(name.kind) {
+            // Programs then neither move the cursor nor choose colors.
+            variables.push(("TERM".to_owned(), "dumb".to_owned()));
+        }
         if !words.is_empty() {
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
             let folder = match &program.folder {
@@ -531,45 +533,34 @@ impl Processes {
                     let attempt = || format!("open `{folder}`, the working directory of {name}");
                     fs::read_dir(&folder).map_err(SystemError::while_trying(attempt))?;
                 }
-                place.extend(["--folder".to_owned(), folder]);
+                network.working_directory = Some(folder.into());
             }
         }
-        if name.is_server() {
-            let options = match &program.access {
-                Some(Access::Gateway(gateway, port)) => {
-                    vec![("--gateway", gateway.name().to_owned()), ("--port", signs.port.unwrap_or(*port).to_string())]
-                }
-                Some(Access::Commands(ClientCommands { read, write })) => {
-                    let text = |words: &[String]| {
-                        let words: Vec<_> = words.iter().map(fill_in).collect();
-                        shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default()
-                    };
-                    vec![("--read", text(read)), ("--write", text(write))]
-                }
-                Some(Access::Adapter(_)) | None => Vec::new(),
-            };
-            place.extend(options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]));
+        match &program.access {
+            Some(Access::Adapter(words)) => network.adapters = self.hosts.adapter_commands(words, &data),
+            Some(Access::Gateway(gateway, port)) if name.is_server() => {
+                network.access = Some(Access::Gateway(*gateway, signs.port.unwrap_or(*port)));
+            }
+            Some(Access::Commands(ClientCommands { read, write })) if name.is_server() => {
+                let [read, write] = [read, write].map(|words| words.iter().map(fill_in).collect());
+                network.access = Some(Access::Commands(ClientCommands { read, write }));
+            }
+            Some(Access::Gateway(..) | Access::Commands(_)) | None => {}
         }
-        if let Some(Access::Adapter(words)) = &program.access {
-            place.extend(["--adapters".to_owned(), self.hosts.adapter_commands(words, &data)]);
-        }
-        place.extend(has_terminal.then(|| "--terminal".to_owned()));
         let log_start = launcher.log_length();
-        let folder = program.folder.path().filter(|_| !words.is_empty()).map(fill_in);
-        let (shared, kept_tmp) =
-            (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));
-        let (user, needed_by) = (
-            program.options.user.clone().map(|name| NodeUser { name }),
-            program.option_requiring(OptionRequirement::PrivateDirectories),
-        );
-        let folders = (!self.refuses_folders || needed_by.is_some()).then(|| PrivateFolders {
-            shared,
-            nodes: self.absolute_nodes(),
-            kept_tmp,
-            user,
-            needed_by,
-        });
-        let (pipes, directories) = launcher.start_with_network(&place, &variables, &words, folders)?;
+        let folder = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
+        let folders = PrivateFolders {
+            mounts: MountConfig {
+                name: name.to_string(),
+                shared: self.shared_folders(folder.as_deref()),
+                nodes: self.absolute_nodes().into(),
+                user: program.options.user.clone(),
+            },
+            kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp),
+            needed_by: program.option_requiring(OptionRequirement::PrivateDirectories),
+        };
+        let folders = if self.refuses_folders && folders.needed_by.is_none() { None } else { Some(folders) };
+        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, folders)?;
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
@@ -581,11 +572,11 @@ impl Processes {
     }
 
     /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
-    fn prepare_project(&self, name: NodeName, program: &NodeSpec) -> Result<Option<String>, SystemError> {
+    fn prepare_project(&self, name: NodeName, program: &NodeSpec) -> Result<Option<RawPath>, SystemError> {
         match program.folder {
             WorkingDirectory::Project => {
                 fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
-                Ok(Some(PROJECT_FOLDER.to_owned()))
+                Ok(Some(PROJECT_FOLDER.into()))
             }
             WorkingDirectory::Copy(_) => {
                 let (data, attempt) = (self.data_of(name), || format!("copy the working directory for {name}"));
@@ -594,7 +585,7 @@ impl Processes {
                     None => copy_working_directory(&data, &self.nodes),
                 };
                 copied.map_err(SystemError::while_trying(attempt))?;
-                Ok(Some(data.display().to_string()))
+                Ok(Some(data.into()))
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
@@ -619,9 +610,9 @@ impl Processes {
 
     /// Returns the folders that stay shared even if they are in `/tmp`, which each node has of its own: nodes and the user
     /// exchange files in them. `folder` is where the program begins. A folder that this user cannot reach is left out.
-    fn shared_folders(&self, folder: Option<&str>) -> Vec<PathBuf> {
+    fn shared_folders(&self, folder: Option<&str>) -> Vec<RawPath> {
         let shared = [Some(Path::new(".")), Some(self.nodes.as_path()), folder.map(Path::new)];
-        shared.into_iter().flatten().filter_map(|folder| folder.canonicalize().ok()).collect()
+        shared.into_iter().flatten().filter_map(|folder| folder.canonicalize().ok()).map(RawPath::from).collect()
     }
 
     /// Starts a server, or a client in which commands can run.
@@ -640,9 +631,7 @@ impl Processes {
         let log = open.map_err(SystemError::while_trying(|| format!("open the log {}", log.display())))?;
         let mut command = node_command(&self.executable, std::process::id());
         fix_environment(&mut command);
-        command.env(DATA_FOLDER, &data).arg0(name.to_string()).arg("guard-with-network");
-        command.arg("--name").arg(name.to_string()).arg("--address").arg(address_of(name).to_string());
-        command.arg("--hosts").arg(&self.hosts.path);
+        command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard-with-network", "--"]);
         let folder = program.folder.path().filter(|_| name.is_server());
         let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
         if let Some(folder) = &folder {
@@ -650,19 +639,19 @@ impl Processes {
             fs::read_dir(folder).map_err(SystemError::while_trying(attempt))?;
             command.current_dir(folder);
         }
-        for folder in self.shared_folders(folder.as_deref()) {
-            command.arg("--shared").arg(folder);
-        }
-        for service in &program.outside {
-            command.arg("--outside").arg(self.hosts.route_to(service).to_string());
-        }
-        command.arg("--");
+        let place = NetworkPlace {
+            name: name.to_string(),
+            address: address_of(name),
+            hosts: RawPath::from(&self.hosts.path),
+            shared: self.shared_folders(folder.as_deref()),
+            outside: program.outside.iter().map(|service| self.hosts.route_to(service)).collect(),
+        };
         if name.is_server() {
             let fill_in = |word: &String| Spawner::fill_in(self, word, name);
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
         }
-        StartedNode::start(name, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
+        StartedNode::start(&place, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
 }
 

@@ -88,8 +88,6 @@ mod vdso;
 mod wait;
 mod watchdog;
 
-pub use disk::DiskConfig;
-pub use lockstep::{SupervisedNode, supervise, test_supervisor};
-pub use network::NetworkConfig;
+pub use lockstep::{supervise, test_supervisor};
 pub use spawn::exec_traced;
-pub use syscalls::{DiskStops, Profile as SyscallProfile};
+pub use syscalls::Profile as SyscallProfile;

@@ -2,22 +2,21 @@
 
 use std::io::{self, BufRead as _, Write as _};
 use std::os::fd::AsFd as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use splitbrain_container::die_of;
-use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, Time, beginning, limits};
-use splitbrain_core::fault::ThreadPlan;
+use splitbrain_container::{SupervisorConfig, die_of};
+use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
+use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 
-use crate::disk::{Disk, DiskConfig};
+use crate::disk::Disk;
 use crate::ids::Fd;
-use crate::network::{Network, NetworkConfig};
+use crate::network::Network;
 use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
@@ -39,48 +38,19 @@ struct Line<'a> {
     body: &'a RawValue,
 }
 
-/// A node whose program does not speak the node protocol.
-#[derive(Clone, Debug)]
-pub struct SupervisedNode {
-    /// The node's name, such as `s1`.
-    pub name: NodeName,
-    /// When the program starts, in microseconds.
-    pub now: u64,
-    /// The date at which the run began, and the node's jumps so far.
-    pub date: NodeDate,
-    /// The seed of the run.
-    pub seed: u64,
-    /// How often the node has been restarted.
-    pub incarnation: u64,
-    /// How long the program may compute without a ptrace stop, in milliseconds of real time.
-    pub step_limit: u64,
-    /// The file through which the nodes of the run share the times of their files.
-    pub file_times: PathBuf,
-    /// The command line of the program.
-    pub argv: Vec<String>,
-    /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
-    pub network: Option<NetworkConfig>,
-    /// Whether its standard streams look like a terminal. That needs a network.
-    pub has_terminal: bool,
-    /// Its disk, if the script can crash it or give the disk a fault.
-    pub disk: Option<DiskConfig>,
-    /// Its stalls, if the script has the option `threads`.
-    pub threads: Option<ThreadPlan>,
-}
-
 /// Runs the program of a node, and answers the master's lines for it, until the program exits or
 /// stdin ends.
 ///
 /// # Errors
 /// Standard output is closed, or the kernel refuses a ptrace request.
-pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
-    let SupervisedNode { name, now, seed, incarnation, network, .. } = node;
+pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitCode> {
+    let SupervisorConfig { name, now, seed, incarnation, network, .. } = config;
     let mut output = Output { node: name.to_string(), bytes: Vec::new(), timer: None };
     let rng_seed = Draw::of(*seed).named(&output.node).numbered(*incarnation);
     if network.is_none() {
         output.send_to_clock(r#"{"type":"shim"}"#);
     }
-    let mut supervisor = match start(node, rng_seed) {
+    let mut supervisor = match start(config, argv, rng_seed) {
         Ok(supervisor) => supervisor,
         Err(error) => {
             return output
@@ -89,7 +59,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
     };
     // The program may work until it needs its first line, unless it must know the ports of other nodes.
     if !supervisor.is_on_localhost() {
-        supervisor.run_until_idle(now * MICROSECOND)?;
+        supervisor.run_until_idle(now.0 * MICROSECOND)?;
     }
     let mut has_started = false;
     for line in io::stdin().lock().lines() {
@@ -191,22 +161,24 @@ pub fn test_supervisor() -> io::Result<()> {
 }
 
 /// Starts the program of a node. A client with a network may have none, and only run commands.
-fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
-    let SupervisedNode { name, incarnation, step_limit, argv, network, .. } = node;
-    let (mut supervisor, [input, output]) = Supervisor::new(*name, *incarnation, rng_seed, *step_limit)?;
-    supervisor.clock.set_initial_date(node.date);
-    supervisor.clock.advance_to(node.now * MICROSECOND);
-    supervisor.adopt_files(&node.file_times);
-    supervisor.disk = node.disk.clone().map(|config| Disk::open(*name, config, rng_seed.named("disk"))).transpose()?;
-
-    supervisor.stalls = node
-        .threads
-        .as_ref()
-        .map(|plan| Stalls::new(*name, plan, rng_seed.named("threads"), *incarnation, Time(node.now)));
-    if let Some(config) = network {
-        supervisor.network = Some(Network::new(config.clone(), *name, rng_seed.named("network"))?);
-        supervisor.terminal =
-            node.has_terminal.then(|| EmulatedTerminal::new(supervisor.streams.stdin_inode())).transpose()?;
+fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Result<Supervisor> {
+    let SupervisorConfig { name, now, date, incarnation, step_limit_ms, .. } = *config;
+    let (mut supervisor, [input, output]) = Supervisor::new(name, incarnation, rng_seed, step_limit_ms)?;
+    supervisor.options = config.options.clone();
+    supervisor.clock.set_initial_date(date);
+    supervisor.clock.advance_to(now.0 * MICROSECOND);
+    supervisor.adopt_files(&config.file_times);
+    if let Some(disk) = &config.disk {
+        supervisor.disk = Some(Disk::open(name, disk, rng_seed.named("disk"))?);
+    }
+    if let Some(plan) = &config.options.threads {
+        supervisor.stalls = Some(Stalls::new(name, plan, rng_seed.named("threads"), incarnation, now));
+    }
+    if let Some(network) = &config.network {
+        supervisor.network = Some(Network::new(network.clone(), name, rng_seed.named("network"))?);
+        if config.options.console == ConsoleKind::Terminal {
+            supervisor.terminal = Some(EmulatedTerminal::new(supervisor.streams.stdin_inode())?);
+        }
         if !argv.is_empty() {
             supervisor.start_program(argv, [input.into(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }

@@ -1,6 +1,6 @@
 //! Starts a process under ptrace.
 //!
-//! The supervisor spawns its own executable as a launcher (`master traced -- COMMAND`). The
+//! The supervisor spawns its own executable as a launcher (`master node traced PROFILE -- COMMAND`). The
 //! launcher asks to be traced, restricts itself, and executes the command.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,9 +15,10 @@ use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, raise};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use splitbrain_container::{
-    SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
+    RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
 };
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
@@ -39,7 +40,7 @@ use crate::seccomp::install_filter;
 use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, ShutdownCrash, Supervisor};
 use crate::streams::Streams;
-use crate::syscalls::Profile;
+use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::timers::Timers;
@@ -67,6 +68,7 @@ impl Supervisor {
         let (streams, program_ends) = Streams::new()?;
         let virtual_pid = VirtualPid::of_main_process(node, incarnation);
         let supervisor = Self {
+            options: NodeOptions::default(),
             program: Program {
                 virtual_pid,
                 pid: None,
@@ -136,16 +138,24 @@ impl Supervisor {
         argv: &[String],
         [stdin, stdout, stderr]: [Stdio; 3],
         virtual_pid: VirtualPid,
-        directory: Option<PathBuf>,
+        directory: Option<RawPath>,
     ) -> io::Result<Pid> {
+        let profile = Profile {
+            is_go: false,
+            has_network: self.network.is_some(),
+            has_terminal: self.terminal.is_some(),
+            has_stalls: self.stalls.is_some(),
+            disk: match &self.disk {
+                Some(disk) if disk.may_fail_reads => DiskStops::Reads,
+                Some(_) => DiskStops::Changes,
+                None => DiskStops::None,
+            },
+        };
         let mut command = node_command("/proc/self/exe", 0);
-        command.arg("traced").args(self.network.is_some().then_some("--with-network"));
-        command.args(self.terminal.is_some().then_some("--with-terminal"));
-        command.args(self.stalls.is_some().then_some("--with-stalls"));
-        command
-            .args(self.disk.as_ref().map(|disk| if disk.may_fail_reads { "--with-disk-reads" } else { "--with-disk" }));
-        command.arg("--").args(argv);
-        command.envs(Some(GO_THREADS).filter(|(name, _)| self.stalls.is_some() && std::env::var_os(name).is_none()));
+        command.arg("traced").arg(serde_json::to_string(&profile)?).arg("--").args(argv);
+        if profile.has_stalls && std::env::var_os(GO_THREADS.0).is_none() {
+            command.envs([GO_THREADS]);
+        }
         if let Some(directory) = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone()) {
             command.current_dir(directory);
         }

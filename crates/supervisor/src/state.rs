@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::TscTrap;
 
@@ -33,6 +34,8 @@ use crate::watchdog::Watchdog;
 
 /// The part of the kernel that is emulated for one node. Each field guards its own invariants.
 pub struct Supervisor {
+    /// The options of the node's `run` line.
+    pub options: NodeOptions,
     pub program: Program,
     pub tasks: Tasks,
     pub run_queue: RunQueue,

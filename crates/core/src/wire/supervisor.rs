@@ -1,4 +1,4 @@
-//! The events that the supervisor of a node reports to the master.
+//! The orders that the master gives the supervisor of a node, and the events that the supervisor reports.
 //!
 //! The supervisor writes each event as one line, before the `done` of the step in which it happened.
 //! So the master learns of it at the virtual time of that step.
@@ -19,6 +19,45 @@ use crate::wire::program_disk::{DiskCall, DiskLoss};
 
 /// The start of an event's line. A line of the node protocol starts with its envelope instead.
 const PREFIX: &[u8] = b"event ";
+
+/// An order to the supervisor of a node with a network. It is a step, whose line has the node itself as its sender.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum SupervisorOrder {
+    /// Run a command alongside the program.
+    Execute {
+        /// Identifies the command, and names its [output files](output_files).
+        number: u64,
+        /// Its command line.
+        words: Vec<String>,
+        /// Whether its stderr goes to a separate file.
+        errors_apart: bool,
+    },
+    /// Kill a command that has timed out.
+    #[serde(rename = "end")]
+    KillCommand {
+        /// The number under which it was started.
+        number: u64,
+    },
+    /// Send a signal to the program.
+    Signal {
+        /// The signal.
+        number: i32,
+    },
+    /// Type a line at the program's stdin.
+    Input {
+        /// The line.
+        text: String,
+    },
+}
+
+impl SupervisorOrder {
+    /// Returns the body of its line. Trace hashes depend on the keys being sorted, which `Value` does.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        serde_json::to_value(self).expect("an order has text keys only").to_string()
+    }
+}
 
 /// Something that happened in a supervised node during a step.
 ///
@@ -180,6 +219,18 @@ mod tests {
             assert!(!line.contains(&b'\n'));
             assert_eq!(SupervisorEvent::parse_line(line), Some(event));
             assert!((0..line.len()).all(|length| SupervisorEvent::parse_line(&line[..length]).is_none()));
+        }
+    }
+
+    #[test]
+    fn orders_keep_the_text_that_traces_have() {
+        for text in [
+            r#"{"errors_apart":true,"number":1,"type":"execute","words":["ls"]}"#,
+            r#"{"number":1,"type":"end"}"#,
+            r#"{"number":15,"type":"signal"}"#,
+            r#"{"text":"a","type":"input"}"#,
+        ] {
+            assert_eq!(serde_json::from_str::<SupervisorOrder>(text).unwrap().to_json(), text);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
+use splitbrain_container::{AdapterCommands, GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
 use splitbrain_core::base::{NodeName, OutsideService, SystemError};
 use splitbrain_host::fixed_modes;
@@ -88,12 +88,11 @@ impl HostsFile {
         fill_in_with_network(word, server, Servers { names: &names, address_of: self.address_of() }, data)
     }
 
-    /// Returns the command line of an adapter for each server, as a JSON object. `data` is `{data}` of the node at which
-    /// the adapters run.
-    pub fn adapter_commands(&self, words: &[String], data: &Path) -> String {
+    /// Returns the command line of an adapter for each server. `data` is `{data}` of the node at which they run.
+    pub fn adapter_commands(&self, words: &[String], data: &Path) -> AdapterCommands {
         let command = |server: NodeName| words.iter().map(|word| self.fill_in(word, server, data)).collect();
         let servers = self.names.iter().filter(|name| name.is_server());
-        serde_json::Value::Object(servers.map(|server| (server.to_string(), command(*server))).collect()).to_string()
+        servers.map(|server| (server.to_string(), command(*server))).collect()
     }
 
     /// Returns the function that gives the address for the name of a node.

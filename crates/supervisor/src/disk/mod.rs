@@ -20,6 +20,7 @@ use std::{fs, io};
 
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
+use splitbrain_container::DiskConfig;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
@@ -40,15 +41,6 @@ const ROOT: &str = ".";
 const UNNAMED: char = '#';
 /// The file of the [`FileNotes`], next to that of the undo log.
 const NOTES_FILE: &str = "notes";
-
-/// How the master starts the disk of a node.
-#[derive(Clone, Debug)]
-pub struct DiskConfig {
-    /// The model, and the faults at the start.
-    pub setup: DiskSetup,
-    /// The file in which the undo log outlives an incarnation.
-    pub log_file: PathBuf,
-}
 
 pub struct Disk {
     node: NodeName,
@@ -103,8 +95,9 @@ fn shown(path: &Path) -> String {
 }
 
 impl Disk {
-    pub fn open(node: NodeName, DiskConfig { setup, log_file }: DiskConfig, tearing: Draw) -> io::Result<Self> {
-        let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = setup;
+    pub fn open(node: NodeName, config: &DiskConfig, tearing: Draw) -> io::Result<Self> {
+        let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = config.setup.clone();
+        let log_file = config.log_file.to_path_buf();
         let data = std::env::var_os(DATA_FOLDER).ok_or_else(|| io::Error::other("the node has no data directory"))?;
         let mut log = UndoLog::new(model);
         if continues_log {

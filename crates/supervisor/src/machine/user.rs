@@ -12,8 +12,8 @@ use crate::machine::paths::HostPath;
 use crate::state::Supervisor;
 
 impl Supervisor {
-    pub fn user(&self) -> Option<&NodeUser> {
-        self.network.as_ref()?.config.user.as_ref()
+    pub fn user(&self) -> Option<NodeUser<'_>> {
+        self.options.user.as_deref().map(|name| NodeUser { name })
     }
 
     /// Returns the uid and gid of a file of the host. A named user owns every file: the kernel would report

@@ -13,6 +13,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
+use splitbrain_container::AdapterCommands;
 use splitbrain_core::base::{NodeName, beginning, limits};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::late_output::{LateOutput, read_part};
@@ -33,9 +34,6 @@ const INIT_ID: u64 = 0;
 const STDIN_PIPE_BYTES: i32 = 1 << 20;
 /// How much of the end of its stderr is searched for the reason of an exit.
 const ERROR_TAIL_BYTES: u64 = 1 << 13;
-
-/// The command line of the adapter for each server, by the server's name.
-pub type AdapterCommands = BTreeMap<String, Vec<String>>;
 
 /// The adapters of a node.
 #[derive(Default)]

@@ -1,18 +1,18 @@
-//! Handles the master's messages to a node with a network: packets, requests of clients, and control
-//! messages, which run commands alongside the program or signal it.
+//! Handles the master's messages to a node with a network: packets, requests of clients, and
+//! orders, which run commands alongside the program or signal it.
 
 use std::fs::File;
 use std::io;
 use std::process::Stdio;
 
 use nix::sys::signal::{Signal::SIGKILL, kill};
-use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::trace::{packet_body, packet_in_body};
+use splitbrain_core::wire::control::Init;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
-use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
+use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, SupervisorOrder, output_files};
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
@@ -21,37 +21,6 @@ use crate::network::{Network, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
 
-/// A message from the master that is not a packet.
-#[derive(Deserialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
-enum ControlMessage {
-    Init {
-        msg_id: u64,
-    },
-    /// Run a command. `number` identifies it, and names its output files.
-    Execute {
-        number: u64,
-        words: Vec<String>,
-        /// Whether its stderr goes to a separate file.
-        errors_apart: bool,
-    },
-    /// Kill a command that has timed out.
-    End {
-        number: u64,
-    },
-    /// Send this signal to the program.
-    Signal {
-        number: i32,
-    },
-    /// Type this line at the program's stdin.
-    Input {
-        text: String,
-    },
-    /// A message for nodes that speak the node protocol, or a timer.
-    #[serde(other)]
-    Other,
-}
-
 impl Supervisor {
     /// Handles a message from `sender`.
     pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
@@ -59,31 +28,32 @@ impl Supervisor {
         if let Some(packet) = packet_in_body(&kind, body.get()) {
             return self.network_mut().queue_packet(sender, &kind, packet);
         }
-        // The user chooses the type and fields of a request, so only the sender tells it from a control message. The
-        // master sends those in its own name, or in that of this node.
-        if sender == self.network().node || sender.parse::<NodeName>().is_err() {
-            self.on_master_message(body, output)
-        } else if self.network().config.adapters.is_empty() {
-            self.on_request(sender, body.get())
-        } else {
-            self.on_adapter_request(sender, body.get())
-        }
-    }
-
-    fn on_master_message(&mut self, body: &RawValue, output: &mut Output) -> io::Result<()> {
-        match serde_json::from_str(body.get())? {
-            ControlMessage::Init { msg_id } => {
+        // The user chooses the type and fields of a request, so only the sender tells it from an order.
+        let network = self.network();
+        match sender.parse::<NodeName>() {
+            Ok(_) if sender == network.node => self.on_order(serde_json::from_str(body.get())?),
+            Ok(_) if network.config.adapters.is_empty() => self.on_request(sender, body.get()),
+            Ok(_) => self.on_adapter_request(sender, body.get()),
+            Err(_) if kind == "init" => {
+                let Init { msg_id, .. } = serde_json::from_str(body.get())?;
                 // The last field tells `master replay` that this node cannot be started from its record.
                 let answer = format!(r#"{{"type":"init_ok","in_reply_to":{msg_id},"lockstep":1,"network":"ip"}}"#);
                 output.line(MASTER, &answer);
+                Ok(())
             }
-            ControlMessage::Execute { number, words, errors_apart } => {
-                self.execute(number, errors_apart, &words, Stdio::null())?;
+            // A timer, or a message of the master that only concerns nodes which speak the node protocol.
+            Err(_) => Ok(()),
+        }
+    }
+
+    fn on_order(&mut self, order: SupervisorOrder) -> io::Result<()> {
+        match order {
+            SupervisorOrder::Execute { number, words, errors_apart } => {
+                self.execute(number, errors_apart, &words, Stdio::null())?
             }
-            ControlMessage::End { number } => self.kill_command(number)?,
-            ControlMessage::Signal { number } => self.signal_program(Signal(number))?,
-            ControlMessage::Input { text } => self.type_line(&text),
-            ControlMessage::Other => {}
+            SupervisorOrder::KillCommand { number } => self.kill_command(number)?,
+            SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,
+            SupervisorOrder::Input { text } => self.type_line(&text),
         }
         Ok(())
     }

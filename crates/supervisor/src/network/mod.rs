@@ -19,53 +19,21 @@ mod wakeups;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::{fs, io};
 
-use splitbrain_container::{NodeUser, answer_packet};
-use splitbrain_core::addresses::{Recipients, SHARED_ADDRESS, message_type, message_type_with, node_at, recipients};
+use splitbrain_container::{NetworkConfig, answer_packet};
+use splitbrain_core::addresses::{Recipients, message_type, message_type_with, node_at, recipients};
 use splitbrain_core::base::{Draw, NodeName};
-use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_net::{Hop, OutgoingPacket, Stack};
 
 use crate::epolls::Epolls;
 use crate::ids::Pid;
-use crate::network::adapters::{AdapterCommands, Adapters};
+use crate::network::adapters::Adapters;
 use crate::network::requests::Requests;
 pub use crate::network::requests::is_script_command;
 use crate::network::tokens::Tokens;
-
-/// The network settings of a node.
-#[derive(Clone, Debug)]
-pub struct NetworkConfig {
-    /// The node's IP address. The nodes of `network=localhost` all have [`SHARED_ADDRESS`].
-    pub address: Ipv4Addr,
-    /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.
-    pub hosts: PathBuf,
-    /// The directory for the output of commands.
-    pub output_directory: PathBuf,
-    /// The user that the script has named. The supervisor already runs as that user.
-    pub user: Option<NodeUser>,
-    /// Where the program and commands start: another path of the master's working directory, or a copy of it.
-    pub project_directory: Option<PathBuf>,
-    /// The program's working directory, if that is not the master's.
-    pub working_directory: Option<PathBuf>,
-    /// The gateway or the commands by which requests of workloads reach the program, if there are any.
-    pub access: Option<Access>,
-    /// The adapters that requests start instead.
-    pub adapters: AdapterCommands,
-}
-
-impl NetworkConfig {
-    /// Returns whether the node shares its hostname, addresses and ports with the others.
-    #[must_use]
-    pub fn is_on_localhost(&self) -> bool {
-        self.address == SHARED_ADDRESS
-    }
-}
 
 /// The network of a node.
 pub struct Network {

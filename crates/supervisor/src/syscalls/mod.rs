@@ -36,6 +36,7 @@ mod write;
 use std::sync::LazyLock;
 
 use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
 
 use crate::action::{Handled, SyscallAction};
 use crate::ids::Tid;
@@ -80,7 +81,7 @@ pub struct Test {
 }
 
 /// What the filter of a program may depend on.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Profile {
     /// Whether the program is written in Go. The launcher finds that out.
     pub is_go: bool,
@@ -95,7 +96,7 @@ pub struct Profile {
 }
 
 /// The syscalls that stop only for a simulated disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DiskStops {
     /// The node has no such disk.
     None,

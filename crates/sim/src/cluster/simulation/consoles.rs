@@ -2,11 +2,11 @@
 //!
 //! A terminal is read after each step of its node. Any other console is read only when the script asks for it.
 
-use serde_json::json;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_core::wire::supervisor::SupervisorOrder;
 
 use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
 use crate::cluster::run_error::RunError;
@@ -58,7 +58,7 @@ impl SimulatedCluster {
             }
         }
         self.awaited_consoles.insert(name);
-        self.order(name, &json!({"type": "input", "text": text}))?;
+        self.order(name, &SupervisorOrder::Input { text: text.to_owned() })?;
         Ok(true)
     }
 

@@ -1,12 +1,12 @@
 //! Starts nodes, and ends them: by a command, by a fault, or at the end of the run.
 
-use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::{CrashPoint, UnusedFault};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{Death, Event, LossReason, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_core::wording::NoEffect;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::StepInput;
@@ -241,7 +241,7 @@ impl SimulatedCluster {
         if let Some(command) = self.node(name).control().sockets().map(|network| network.expect_command(number)) {
             self.numbers.control = number;
             let errors_apart = errors == ErrorStream::Apart;
-            let order = json!({"type": "execute", "number": number, "words": words, "errors_apart": errors_apart});
+            let order = SupervisorOrder::Execute { number, words: words.to_vec(), errors_apart };
             self.order(name, &order)?;
             return Ok(Some(command));
         }
@@ -256,7 +256,7 @@ impl SimulatedCluster {
     /// If the node broke the protocol, or died.
     pub fn end_command(&mut self, name: NodeName, command: &NodeCommand) -> Result<(), RunError> {
         match command.number() {
-            Some(number) => self.order(name, &json!({"type": "end", "number": number})),
+            Some(number) => self.order(name, &SupervisorOrder::KillCommand { number }),
             // This one ends when it is dropped.
             None => Ok(()),
         }
@@ -276,8 +276,8 @@ impl SimulatedCluster {
     }
 
     /// Gives the supervisor of a program with a network a control message. The program does not get it.
-    pub(super) fn order(&mut self, name: NodeName, order: &serde_json::Value) -> Result<(), RunError> {
-        let payload = &Payload::text("order", &order.to_string());
+    pub(super) fn order(&mut self, name: NodeName, order: &SupervisorOrder) -> Result<(), RunError> {
+        let payload = &Payload::text("order", &order.to_json());
         self.step(name, StepInput::Input(AnyInput::Message { from: name, payload }))
     }
 

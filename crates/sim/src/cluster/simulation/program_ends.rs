@@ -2,11 +2,11 @@
 //! refused. The machine ends with the next start of the program, or when the script kills it.
 
 use nix::sys::signal::Signal;
-use serde_json::json;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
+use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::replicated::ReportedStatus;
 
@@ -34,7 +34,7 @@ impl SimulatedCluster {
         node.end_is_expected = true;
         node.stop_signal = Some(signal);
         if node.is_alive() && node.runtime == Runtime::SupervisedSockets {
-            self.order(name, &json!({"type": "signal", "number": signal as i32}))?;
+            self.order(name, &SupervisorOrder::Signal { number: signal as i32 })?;
             return Ok(true);
         }
         Ok(node.control().device().map(|program| program.signal_program(signal)).is_some())

@@ -1,0 +1,77 @@
+//! Everything that the master tells a supervisor before the first step, apart from the program's command line.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde::{Deserialize, Serialize};
+use splitbrain_core::addresses::SHARED_ADDRESS;
+use splitbrain_core::base::{NodeDate, NodeName, Time};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::node_options::NodeOptions;
+use splitbrain_core::wire::program_disk::DiskSetup;
+
+use crate::config::RawPath;
+
+/// The configuration of a supervisor.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SupervisorConfig {
+    /// The node's name, such as `s1`.
+    pub name: NodeName,
+    /// When the program starts.
+    pub now: Time,
+    /// The date at which the run began, and the node's jumps so far.
+    pub date: NodeDate,
+    /// The seed of the run.
+    pub seed: u64,
+    /// How often the node has been restarted.
+    pub incarnation: u64,
+    /// How long the program may compute without a ptrace stop, in real time.
+    pub step_limit_ms: u64,
+    /// The file through which the nodes of the run share the times of their files.
+    pub file_times: RawPath,
+    /// The options of the node's `run` line.
+    pub options: NodeOptions,
+    /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
+    pub network: Option<NetworkConfig>,
+    /// Its disk, if the script can crash it or give the disk a fault.
+    pub disk: Option<DiskConfig>,
+}
+
+/// The network settings of a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NetworkConfig {
+    /// The node's IP address. The nodes of `network=localhost` all have [`SHARED_ADDRESS`].
+    pub address: Ipv4Addr,
+    /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.
+    pub hosts: RawPath,
+    /// The directory for the output of commands.
+    pub output_directory: RawPath,
+    /// Where the program and commands start: another path of the master's working directory, or a copy of it.
+    pub project_directory: Option<RawPath>,
+    /// The program's working directory, if that is not the master's.
+    pub working_directory: Option<RawPath>,
+    /// The gateway or the commands by which requests of workloads reach the program, if there are any.
+    pub access: Option<Access>,
+    /// The adapters that requests start instead.
+    pub adapters: AdapterCommands,
+}
+
+/// The command line of the adapter for each server, by the server's name.
+pub type AdapterCommands = BTreeMap<String, Vec<String>>;
+
+/// The simulated disk of a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DiskConfig {
+    /// The model, and the faults at the start.
+    pub setup: DiskSetup,
+    /// The file in which the undo log outlives an incarnation.
+    pub log_file: RawPath,
+}
+
+impl NetworkConfig {
+    /// Returns whether the node shares its hostname, addresses and ports with the others.
+    #[must_use]
+    pub fn is_on_localhost(&self) -> bool {
+        self.address == SHARED_ADDRESS
+    }
+}
