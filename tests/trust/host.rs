@@ -2,9 +2,11 @@
 
 mod capabilities;
 mod clock;
+mod diagnostic_log;
 mod failed_starts;
 mod faults_spare_files;
 mod full_tmpdir;
+mod helper_configs;
 mod killed_master;
 mod listeners;
 mod moved_files;
@@ -19,7 +21,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::python::{search_path};
+use crate::support::python::search_path;
 
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// The arguments that grade the submission `ada` with the scripts in `hw`.
@@ -58,7 +60,11 @@ impl Workspace {
 
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(self.path()).env("PATH", search_path()).env("TMPDIR", self.path().join("tmp")).env("COLUMNS", "0");
+        command
+            .current_dir(self.path())
+            .env("PATH", search_path())
+            .env("TMPDIR", self.path().join("tmp"))
+            .env("COLUMNS", "0");
         command
     }
 

@@ -5,6 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use splitbrain_core::base::Shard;
+use splitbrain_core::base::log_target::SEARCH;
 use splitbrain_diagram::{Drawing, DrawingSource};
 
 use crate::run::{Flaw, ScheduleOutcome};
@@ -133,7 +134,9 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
         let _ends = EndsInPanic(&progress);
         let mut runner = (search.runner)();
         while let Some((position, seed)) = progress.next(search) {
+            log::info!(target: SEARCH, "seed {seed} begins");
             let mut outcome = runner(seed);
+            log::info!(target: SEARCH, "seed {seed} ends, failure: {:?}", outcome.failure);
             outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.

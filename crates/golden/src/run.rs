@@ -22,6 +22,7 @@ use nix::unistd::Pid;
 use serde::de::DeserializeOwned;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::control::Revision;
+use splitbrain_host::diagnostic_log;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_sim::experiment::ScriptOutcome;
 
@@ -98,6 +99,7 @@ impl RunStarter {
 
     fn command(&self, case: &Case, revision: Revision, output: &Path, record: &Path) -> Command {
         let mut command = Command::new(&self.program);
+        diagnostic_log::pass_to(&mut command);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
         // folder.
         command.args(["run", "--transcript", "--accept", "--snapshots"]).arg(output);

@@ -13,6 +13,7 @@ use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
 use splitbrain_core::base::{SystemError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_golden::{ChildProcesses, end_in_words};
+use splitbrain_host::diagnostic_log;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;
@@ -334,6 +335,7 @@ impl JobStarter {
         // The job follows its parent by itself, so that it can end its boxes first.
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("grade").arg(file).current_dir(scratch.path());
+        diagnostic_log::pass_to(&mut command);
         let (end, output) = self.processes.output_of(command, "a job")?;
         serde_json::from_str(&output)
             .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }.into()))

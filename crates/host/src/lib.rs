@@ -1,7 +1,8 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
-//! file modes, temporary directories and atomic file replacement. It leaves out child processes, which are in
-//! splitbrain-container and splitbrain-process.
+//! file modes, temporary directories, atomic file replacement and the diagnostic log. It leaves out child processes,
+//! which are in splitbrain-container and splitbrain-process.
 
+pub mod diagnostic_log;
 pub mod fixed_modes;
 pub mod open_files;
 pub mod original_file;

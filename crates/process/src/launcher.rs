@@ -16,11 +16,12 @@ use splitbrain_container::{
     SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
     send_descriptors,
 };
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_host::fixed_modes;
+use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, Runtime, ServerProgram, fill_in};
 
@@ -154,6 +155,7 @@ impl Launcher {
     /// # Errors
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
     pub fn start(&self, timekeeping: Runtime) -> Result<NodePipes, SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts as {timekeeping:?}", self.name, self.beginning.now);
         match self.user_program() {
             Some(program) => self.start_program(program, timekeeping),
             None => self.spawn(self.own_node_command()?, NodeProcess::Node, ""),
@@ -173,12 +175,14 @@ impl Launcher {
         words: &[String],
         folders: Option<PrivateFolders<'_>>,
     ) -> Result<(NodePipes, Option<[OwnedFd; 3]>), SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
         let mut guarded = self.confining_command()?;
         guarded.extend(SUPERVISOR_COMMAND.map(OsString::from));
         guarded.extend(words.iter().map(OsString::from));
         let config = self.supervisor_config(Some(network));
         if let Some(folders) = folders {
             let mut command = self.guard_command()?;
+            diagnostic_log::pass_to(&mut command);
             if let Some(name) = &folders.mounts.user {
                 command.envs(NodeUser { name }.variables());
                 for variable in PLACES_OF_USER {
@@ -217,6 +221,7 @@ impl Launcher {
         }
         if files.is_empty() {
             let reason = String::from_utf8_lossy(&reason[..length]);
+            log::warn!(target: PROCESSES, "{} gets no private directories: {reason}", self.name);
             match folders.needed_by {
                 Some(option) => return Err(unusable_option(option, &reason)),
                 None => self.fallbacks.note_shared_directories(&reason),
@@ -241,7 +246,8 @@ impl Launcher {
         SystemError::while_trying(|| format!("start the process of {}", self.name))
     }
 
-    fn spawn_supervisor(&self, guard: Command, config: &SupervisorConfig) -> Result<NodePipes, SystemError> {
+    fn spawn_supervisor(&self, mut guard: Command, config: &SupervisorConfig) -> Result<NodePipes, SystemError> {
+        diagnostic_log::pass_to(&mut guard);
         self.spawn(guard, NodeProcess::Guard, &(guard_config(Guarded::Helper, None) + &encode_config(config)))
     }
 
@@ -252,6 +258,7 @@ impl Launcher {
         configs: &str,
     ) -> Result<NodePipes, SystemError> {
         let log_length = self.log_length();
+        log::debug!(target: PROCESSES, "{} runs {:?}", self.name, command.get_args().collect::<Vec<_>>());
         let mut child = command.spawn().map_err(self.not_started())?;
         send_configs(&mut child, configs);
         self.take_over(child, kind, log_length)

@@ -3,6 +3,7 @@
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use splitbrain_container as container;
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_sim::cluster::Interruption;
 
 /// The process that the master has for a node. It leads a process group without other members, so that the signals of a
@@ -32,6 +33,7 @@ impl NodeProcess {
 
     /// Sends a signal. A guard passes it on to its program.
     pub fn send(self, signal: Signal) {
+        log::debug!(target: PROCESSES, "pid {} is sent {signal}", self.pid());
         // An error is ignored: the process has ended by itself.
         let _ = kill(self.pid(), signal);
     }

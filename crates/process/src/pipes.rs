@@ -19,7 +19,9 @@ use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use splitbrain_container as container;
+use splitbrain_core::base::log_target::{LINES, PROCESSES};
 use splitbrain_core::base::{NodeName, SystemError, limits};
+use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_protocols::node;
 use splitbrain_sim::cluster::{
     Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Runtime, Transport,
@@ -92,6 +94,7 @@ impl NodePipes {
     ) -> Result<Self, SystemError> {
         let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("started with pipes");
         let process = kind(Pid::from_raw(i32::try_from(child.id()).expect("a process id")));
+        log::info!(target: PROCESSES, "{name} has pid {}", process.pid());
         process.end_with(&interruption);
         let changed = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
@@ -173,7 +176,10 @@ impl NodePipes {
         let mut waited = Duration::ZERO;
         loop {
             match self.child.try_wait() {
-                Ok(Some(status)) => return Some(status),
+                Ok(Some(status)) => {
+                    log::info!(target: PROCESSES, "{} has ended, {status}", self.name);
+                    return Some(status);
+                }
                 Ok(None) if waited < bound => std::thread::sleep(interval),
                 // After an error the kernel has no exit status of the process, so waiting would not help.
                 Ok(None) | Err(_) => return None,
@@ -204,6 +210,7 @@ impl NodePipes {
             }
             if let NodeProcess::Guard(guard) = self.process {
                 let activity = if computes_below(guard) { Activity::Computes } else { Activity::Waits };
+                log::debug!(target: PROCESSES, "{} is silent: {activity:?}", self.name);
                 // A program that is being killed no longer shows what it did.
                 if !self.watchdog.has_killed(self.process) {
                     self.activity = activity;
@@ -219,7 +226,7 @@ impl NodePipes {
     fn write(&mut self, mut bytes: &[u8]) -> Result<(), ProtocolError> {
         while !bytes.is_empty() {
             let input = self.input.as_mut().expect("open until the run ends");
-            match input.write(bytes) {
+            match write_logged(self.name, input, bytes) {
                 Ok(count) => bytes = &bytes[count..],
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.await_room()?,
@@ -268,6 +275,7 @@ impl NodePipes {
         while self.output.fill_buf().is_err_and(|error| error.kind() == io::ErrorKind::Interrupted) {}
         let available = self.output.buffer();
         let length = memchr::memchr(b'\n', available).map_or(available.len(), |end| end + 1);
+        log::trace!(target: LINES, "{} -> {}", self.name, shown(&available[..length]));
         self.line.extend_from_slice(&available[..length]);
         self.output.consume(length);
         length
@@ -297,6 +305,16 @@ impl NodePipes {
             monitor.await_listener(|| has_unread(self.input.as_ref()) && matches!(self.child.try_wait(), Ok(None)));
         }
     }
+}
+
+fn write_logged(node: NodeName, input: &mut ChildStdin, bytes: &[u8]) -> io::Result<usize> {
+    let count = input.write(bytes)?;
+    log::trace!(target: LINES, "{node} <- {}", shown(&bytes[..count]));
+    Ok(count)
+}
+
+fn shown(lines: &[u8]) -> String {
+    on_one_line(String::from_utf8_lossy(lines).trim_end()).into_owned()
 }
 
 fn has_unread(input: Option<&ChildStdin>) -> bool {
@@ -405,7 +423,7 @@ impl NodePipes {
     /// The node has closed its input, and lives on.
     pub fn write_some(&mut self, bytes: &[u8]) -> Result<usize, ProtocolError> {
         let Some(input) = self.input.as_mut().filter(|_| !bytes.is_empty()) else { return Ok(0) };
-        match input.write(bytes) {
+        match write_logged(self.name, input, bytes) {
             Ok(count) => Ok(count),
             Err(error) if [io::ErrorKind::Interrupted, io::ErrorKind::WouldBlock].contains(&error.kind()) => Ok(0),
             // The bytes count as written if the node is dead: the end of its output shows that.

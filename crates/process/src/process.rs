@@ -18,6 +18,7 @@ use splitbrain_container::{
     AdapterCommands, FOLDER_OF_NODES, MountConfig, NetworkConfig, NetworkPlace, PROJECT_FOLDER, RawPath, node_command,
 };
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::gateway::{Access, ClientCommands};
@@ -480,6 +481,7 @@ impl Processes {
             }
             Some(reason) => {
                 in_real_time(&format!("this host does not support that: {reason}"))?;
+                log::warn!(target: PROCESSES, "programs with sockets fall back to real time: {reason}");
                 self.fallbacks.note_real_time(reason);
                 Ok(false)
             }

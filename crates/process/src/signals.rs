@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use signal_hook::consts::SIGINT;
 use signal_hook::iterator::Signals;
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_host::signals::{end_if_interrupted, ending_signals, note_signal};
 use splitbrain_sim::cluster::{Interruption, SignalEffect};
@@ -26,6 +27,7 @@ pub fn listen_for_signals() -> Result<Interruption, SystemError> {
     let wait = move || {
         loop {
             let Some(signal) = signals.wait().next() else { continue };
+            log::info!(target: PROCESSES, "the master receives signal {signal}");
             if signal == SIGINT {
                 return_before_echo();
             }

@@ -21,6 +21,7 @@
 
 use std::rc::Rc;
 
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
 use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
@@ -147,6 +148,7 @@ impl Host for FirstStart {
                 }
             };
             host.kill();
+            log::info!(target: PROCESSES, "{} cannot run as {way:?}: {error:?}", self.launcher.name);
             let log = self.launcher.take_log();
             // A supervisor says more than any other way: where the program is.
             if first.is_none() || matches!(error, ProtocolError::GaveUp(_)) {

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_sim::cluster::Waits;
 
@@ -129,6 +130,7 @@ impl WatchState {
             // The step began up to a tick before it was first seen.
             seen.is_told = seen.is_told || waits.tell_if_long(seen.lasted + tick, awaited);
         } else if seen.lasted - tick < limit {
+            log::warn!(target: PROCESSES, "{name} has exceeded the step limit");
             set(&self.killed, Some(process));
             process.end();
         }

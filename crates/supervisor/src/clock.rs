@@ -5,7 +5,8 @@
 //! a pause that keeps growing. It touches no tracee.
 
 use rustix::io::Errno;
-use splitbrain_core::base::{Date, NodeDate};
+use splitbrain_core::base::{Date, NodeDate, Time};
+use splitbrain_host::diagnostic_log;
 
 use crate::abi::Timespec;
 use crate::time::{ClockId, MICROSECOND, MILLISECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
@@ -78,6 +79,7 @@ impl Clock {
     /// Advances to `time`, rounded up to a microsecond, unless that has passed.
     pub fn advance_to(&mut self, time: Nanoseconds) {
         self.now = self.now.max(time.next_multiple_of(MICROSECOND));
+        diagnostic_log::set_node_time(Time(self.now / MICROSECOND));
     }
 
     /// Returns what a clock shows, unless it counts CPU time.

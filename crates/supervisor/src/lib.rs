@@ -27,6 +27,7 @@
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
+//! | `diagnostics.rs` | values in the diagnostic log |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
@@ -45,6 +46,7 @@ mod assertions;
 mod clock;
 mod cpu_time;
 mod descriptors;
+mod diagnostics;
 mod disk;
 mod epolls;
 mod exec;

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::kill;
+use splitbrain_core::base::log_target::SCHEDULER;
 
 use crate::abi::NULL;
 use crate::action::{Resume, SyscallAction};
@@ -153,6 +154,7 @@ impl Supervisor {
     }
 
     fn on_process_exit(&mut self, pid: Pid, end: ExitReason) {
+        log::info!(target: SCHEDULER, "process {} has ended: {end:?}", self.tasks[pid].virtual_pid);
         self.note_shutdown_crash(pid, &end);
         if self.program.pid == Some(pid) {
             if !self.outlives_program() {

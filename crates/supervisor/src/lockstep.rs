@@ -7,12 +7,14 @@ use std::process::ExitCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::{SupervisorConfig, die_of};
+use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
+use splitbrain_host::diagnostic_log;
 
 use crate::disk::Disk;
 use crate::ids::Fd;
@@ -45,6 +47,7 @@ struct Line<'a> {
 /// Standard output is closed, or the kernel refuses a ptrace request.
 pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitCode> {
     let SupervisorConfig { name, now, seed, incarnation, network, .. } = config;
+    diagnostic_log::inherit(Some(*name))?;
     let mut output = Output { node: name.to_string(), bytes: Vec::new(), timer: None };
     let rng_seed = Draw::of(*seed).named(&output.node).numbered(*incarnation);
     if network.is_none() {
@@ -245,6 +248,7 @@ impl Output {
 
     /// Exits as the program has.
     fn end(&mut self, end: ExitReason) -> io::Result<ExitCode> {
+        log::info!(target: SCHEDULER, "the program has ended: {end:?}");
         match end {
             ExitReason::Unsupported(what) => {
                 self.send()?;
@@ -296,6 +300,7 @@ impl Output {
 
     /// Tells the master that the program cannot run in virtual time, and the user why.
     fn report_unsupported(&mut self, reason: &str) -> io::Result<ExitCode> {
+        log::warn!(target: SCHEDULER, "cannot run in virtual time: {reason}");
         eprintln!("{reason}");
         self.bytes.clear();
         self.send_to_clock(r#"{"type":"shim"}"#);

@@ -6,6 +6,9 @@
 
 use std::io;
 
+use splitbrain_core::base::log_target::{SCHEDULER, TIME};
+
+use crate::diagnostics::shown_deadline;
 use crate::ids::Tid;
 use crate::state::Supervisor;
 use crate::time::{MICROSECOND, Nanoseconds};
@@ -40,6 +43,9 @@ impl Supervisor {
         self.begin_step(start)?;
         let deadline = self.run_threads(start);
         self.inodes.end_step();
+        if let Ok(deadline) = deadline {
+            log::debug!(target: TIME, "the step is over; waits {}", shown_deadline(deadline));
+        }
         deadline
     }
 
@@ -77,6 +83,7 @@ impl Supervisor {
             }
             self.streams.feed_backlog();
             if let Some(pause) = self.run_queue.preempt_step() {
+                log::debug!(target: SCHEDULER, "is preempted for {pause} ns, because its threads never all block");
                 if let Some(tid) = self.run_queue.last() {
                     self.charge_cpu_time(tid, pause);
                 }
@@ -168,8 +175,14 @@ impl Supervisor {
 
     fn expire(&mut self, expiry: Expiry) {
         match expiry {
-            Expiry::Timer => self.fire_next_timer(),
-            Expiry::Timeout(tid) => self.time_out(tid),
+            Expiry::Timer => {
+                log::debug!(target: TIME, "a timer expires");
+                self.fire_next_timer();
+            }
+            Expiry::Timeout(tid) => {
+                log::debug!(target: TIME, "thread {} reaches its deadline", self.tasks.log_id(tid));
+                self.time_out(tid);
+            }
         }
     }
 }

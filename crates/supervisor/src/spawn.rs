@@ -17,11 +17,13 @@ use nix::sys::wait::{WaitPidFlag, waitpid};
 use splitbrain_container::{
     RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
 };
+use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
+use splitbrain_host::diagnostic_log;
 use splitbrain_sys::TscTrap;
 
 use crate::assertions::AssertionFiles;
@@ -160,7 +162,9 @@ impl Supervisor {
             command.current_dir(directory);
         }
         // A program may signal its whole process group, so it gets one of its own.
-        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0).env_remove(TURN_SECONDS);
+        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
+        command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED);
+        log::info!(target: SCHEDULER, "process {virtual_pid} starts: {argv:?}");
         let pid = Pid::from_raw(self.tsc_trap.suspended(|| command.spawn())?.id().cast_signed());
         waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))?;
         let events = Options::PTRACE_O_TRACESECCOMP

@@ -199,7 +199,10 @@ impl Supervisor {
         let Some(wait) = self.tasks.unblock(tid) else { return };
         let resume = match wait.reason {
             WaitReason::Spinning { .. } | WaitReason::Stall => Resume::Continue,
-            _ => Resume::WithRegisters(wait.syscall.returning(result)),
+            _ => {
+                self.log_result(tid, &wait.syscall, result);
+                Resume::WithRegisters(wait.syscall.returning(result))
+            }
         };
         self.make_runnable(tid, resume);
         if let WaitReason::Throttled { since, .. } | WaitReason::Spinning { since, .. } = wait.reason {

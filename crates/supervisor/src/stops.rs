@@ -4,14 +4,16 @@ use std::io;
 
 use nix::libc;
 use nix::sys::ptrace;
+use splitbrain_core::base::log_target::{SCHEDULER, SYSCALLS};
 
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
+use crate::diagnostics::shown_result;
 use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::state::{ExitReason, Supervisor};
-use crate::syscalls::{cost_of, handle};
+use crate::syscalls::{cost_of, handle, name_of};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus, wait_for};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
@@ -20,6 +22,7 @@ impl Supervisor {
     /// Runs a thread until it blocks, exits or is preempted.
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost());
+        log::trace!(target: SCHEDULER, "thread {} runs", self.tasks.log_id(tid));
         self.allot_clock_reads(tid);
         while let Some(resume) = next
             && !self.has_lost_power()
@@ -132,6 +135,7 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
+        log::trace!(target: SYSCALLS, "thread {} {} {:x?}", self.tasks.log_id(tid), name_of(syscall.number()), syscall.args());
         self.tasks[tid].last_syscall = syscall.number();
         self.tasks[tid].last_syscall_address = syscall.rewound().0.rip;
         self.note_syscall_of_spinner(tid, syscall.number());
@@ -162,8 +166,14 @@ impl Supervisor {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let action = action_of(handle(self, tid, &syscall));
         let resume = match self.pace_syscall_loop(tid, &syscall, action) {
-            SyscallAction::PassThrough => Resume::Continue,
-            SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),
+            SyscallAction::PassThrough => {
+                log::debug!(target: SYSCALLS, "thread {} {} is passed through", self.tasks.log_id(tid), name_of(syscall.number()));
+                Resume::Continue
+            }
+            SyscallAction::Return(result) => {
+                self.log_result(tid, &syscall, result);
+                Resume::WithRegisters(syscall.returning(result))
+            }
             SyscallAction::Execute(rewritten, on_exit) => {
                 rewritten.store(tid)?;
                 return Ok(Some(Resume::ToSyscallExit(syscall, on_exit)));
@@ -201,7 +211,12 @@ impl Supervisor {
         if !exit.was_interrupted() {
             self.tasks[tid].interrupted = None;
         }
+        self.log_result(tid, &syscall, exit.result());
         Ok(Some(Resume::WithRegisters(exit)))
+    }
+
+    pub fn log_result(&self, tid: Tid, syscall: &Registers, result: i64) {
+        log::debug!(target: SYSCALLS, "thread {} {} = {}", self.tasks.log_id(tid), name_of(syscall.number()), shown_result(result));
     }
 
     /// Applies an action after which the syscall has no result yet.
@@ -266,6 +281,7 @@ impl Supervisor {
         if !matches!(reason, WaitReason::Throttled { .. }) {
             self.clock.count_block();
         }
+        log::debug!(target: SYSCALLS, "thread {} {} blocks", self.tasks.log_id(tid), name_of(syscall.number()));
         self.note_block_in_loop(tid, syscall.number(), &reason, deadline);
         // An attempt that finds nothing does not send the thread to the back.
         let ticket = match (&previous, &reason) {

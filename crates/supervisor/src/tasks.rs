@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
 
 use nix::unistd::getpgid;
+use splitbrain_core::base::log_target::SCHEDULER;
 
+use crate::diagnostics::shown_deadline;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::Process;
 use crate::thread::Thread;
@@ -61,6 +63,7 @@ impl Tasks {
             self.real_ids.remove(&old);
         }
         self.real_ids.insert(thread.virtual_tid, tid.as_pid());
+        log::debug!(target: SCHEDULER, "thread {} starts in process {}, with host tid {tid}", thread.virtual_tid, self[thread.pid].virtual_pid);
         self[thread.pid].threads.push(tid);
         self.threads.insert(tid, thread);
     }
@@ -68,6 +71,7 @@ impl Tasks {
     pub fn remove_thread(&mut self, tid: Tid) {
         self.unblock(tid);
         let Some(thread) = self.threads.remove(&tid) else { return };
+        log::debug!(target: SCHEDULER, "thread {} ends", thread.virtual_tid);
         self[thread.pid].threads.retain(|other| *other != tid);
         if tid != Tid::leader_of(thread.pid) {
             self.virtual_ids.remove(&tid.as_pid());
@@ -82,6 +86,7 @@ impl Tasks {
     }
 
     pub fn block(&mut self, tid: Tid, wait: Wait) {
+        log::debug!(target: SCHEDULER, "thread {} waits for {:?} {}", self.log_id(tid), wait.reason, shown_deadline(wait.deadline));
         self.waiters.add(tid, &wait);
         self.waits.insert(tid, wait);
     }
@@ -125,6 +130,11 @@ impl Tasks {
     pub fn take_early_stop(&mut self, tid: Tid) -> bool {
         let index = self.stopped_early.iter().position(|stopped| *stopped == tid);
         index.map(|index| self.stopped_early.remove(index)).is_some()
+    }
+
+    /// Returns the virtual tid for the diagnostic log, which must not panic if the thread is gone.
+    pub fn log_id(&self, tid: Tid) -> VirtualPid {
+        self.thread(tid).map_or(VirtualPid::OUTSIDE, |thread| thread.virtual_tid)
     }
 
     pub fn thread(&self, tid: Tid) -> Option<&Thread> {

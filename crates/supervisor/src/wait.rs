@@ -3,6 +3,7 @@
 //! No operation looks at a thread that it does not concern, so threads that wait cost nothing.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
@@ -39,7 +40,7 @@ pub enum Stop {
 }
 
 /// What a blocked thread waits for, apart from its deadline and from signals.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) enum WaitReason {
     /// A wakeup of this futex whose bitset overlaps this one.
     Futex { key: FutexKey, bitset: u32 },
@@ -71,6 +72,13 @@ pub struct EventWait {
     pub files: Vec<Rc<Descriptor>>,
     /// The reading end of a FIFO that the thread waits to open.
     pub fifo: Option<Rc<OwnedFd>>,
+}
+
+impl fmt::Debug for EventWait {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fds: Vec<_> = self.files.iter().map(|file| file.fd.0).collect();
+        write!(formatter, "{:?}, fds {fds:?}", self.channels)
+    }
 }
 
 /// A kind of event for which threads wait.

@@ -12,6 +12,7 @@ use std::{fs, thread};
 
 use nix::sys::signal::{Signal, kill};
 use splitbrain_container::TURN_SECONDS;
+use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::parse_decimal;
 use splitbrain_core::base::thread_status::ThreadStatus;
 use splitbrain_sys::{ptrace, user_cpu_time};
@@ -141,9 +142,11 @@ impl Watched {
         let is_due = |it: &mut Trigger| self.is_over_limit || user_time >= it.not_before.max(run.user_time + it.after);
         // Sending fails only if the thread has exited.
         if status.is_some_and(|status| status.state == 'S') {
+            log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");
             self.has_ended_sleep = true;
             let _ = kill(tid.as_pid(), Signal::SIGSTOP);
         } else if self.trigger.take_if(is_due).is_some() {
+            log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, because it computes for long");
             self.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
             run.user_time = user_time;
         }

@@ -1,8 +1,33 @@
-//! Resets what a program would otherwise inherit across `execve`: open fds and ignored signals.
+//! Controls what a program inherits across `execve`: open fds and ignored signals.
 
+use std::os::fd::{BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::{fs, io};
 
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::libc;
+
+/// Lets the process of `command`, and no other child, inherit an fd under the same number.
+pub fn pass_fd(command: &mut Command, fd: BorrowedFd<'static>) {
+    let keep_open = move || Ok(fcntl(fd, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)?);
+    // SAFETY: `fcntl` is async-signal-safe, and the closure does not allocate.
+    unsafe { command.pre_exec(keep_open) };
+}
+
+/// Returns a duplicate of an inherited fd. Children inherit neither of them.
+///
+/// # Errors
+/// The fd is not open.
+pub fn adopt_fd(fd: RawFd) -> io::Result<OwnedFd> {
+    // SAFETY: `F_SETFD` accesses no memory, and leaves the fd open.
+    Errno::result(unsafe { libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) })?;
+    // SAFETY: So does `F_DUPFD_CLOEXEC`.
+    let duplicate = Errno::result(unsafe { libc::fcntl(fd, libc::F_DUPFD_CLOEXEC, 0) })?;
+    // SAFETY: The duplicate is open, and has no other owner.
+    Ok(unsafe { OwnedFd::from_raw_fd(duplicate) })
+}
 
 /// Sets `FD_CLOEXEC` on every fd except stdin, stdout and stderr.
 ///

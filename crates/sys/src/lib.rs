@@ -1,5 +1,5 @@
 //! All unsafe code of splitbrain, behind a safe API: `fork`, some `ptrace` requests, CPU clocks, `cpuid`, a trap for
-//! `rdtsc`, and the reset of inherited state. It leaves out all policy, and every syscall for which `nix` or
+//! `rdtsc`, and what programs inherit. It leaves out all policy, and every syscall for which `nix` or
 //! `rustix` has a safe wrapper that suffices.
 //!
 //! Every function is sound for all arguments, and every unsafe block says why.
@@ -17,7 +17,7 @@ mod tsc;
 pub use cpu::cpuid;
 pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
 pub use fork::fork;
-pub use inheritance::{close_other_fds_on_exec, reset_signal_actions};
+pub use inheritance::{adopt_fd, close_other_fds_on_exec, pass_fd, reset_signal_actions};
 pub use nix::unistd::ForkResult;
 #[cfg(target_arch = "x86_64")]
 pub use tsc::TscTrap;

@@ -53,8 +53,8 @@ use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
-use splitbrain_host::signals;
 use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_host::{diagnostic_log, signals};
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RecordError, RunRecord, WRITTEN_BY};
 use splitbrain_script::Source;
@@ -76,6 +76,10 @@ fn main() -> ExitCode {
     memory::exit_when_allocation_fails();
     let arguments =
         MasterArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| refuse_arguments(&error));
+    if let Err(error) = diagnostic_log::start() {
+        tell(format_args!("error: {error}"));
+        return signals::exit_code(Verdict::Mistake);
+    }
     let result = match arguments.command {
         None => run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run(&arguments),

@@ -12,7 +12,7 @@ use std::str::FromStr;
 use splitbrain_container as container;
 use splitbrain_container::receive_config;
 use splitbrain_explore::planted::PlantedBug;
-use splitbrain_host::fixed_modes;
+use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::{Consistency, Protocol, node};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_supervisor as supervisor;
@@ -56,6 +56,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         "guard-with-network" => return container::guard_with_network(parent, &receive_config()?, &words.command()?),
         "sandbox" => return container::run_in_sandbox(&words.json()?, &words.command()?),
         "grade" => {
+            diagnostic_log::inherit(None)?;
             if let Some(grade) = splitbrain_grade::do_job(words.next()?.as_ref()) {
                 println!("{grade}");
             }

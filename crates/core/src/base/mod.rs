@@ -9,6 +9,7 @@ pub mod draw;
 pub mod identity;
 pub mod input_text;
 pub mod limits;
+pub mod log_target;
 pub mod node_map;
 pub mod offset;
 pub mod outside;

@@ -16,6 +16,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::{Packet, Payload};
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_host::diagnostic_log;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
     ErrorStream, Host, HostControl, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput,
@@ -87,6 +88,9 @@ impl NetworkDevice for NetworkedHost {
             let output = tempfile::tempfile()?;
             let apart = (errors == ErrorStream::Apart).then(tempfile::tempfile).transpose()?;
             let mut command = node_command(&self.executable, std::process::id());
+            for variable in diagnostic_log::VARIABLES {
+                command.env_remove(variable);
+            }
             command.arg("within").arg("--first").arg(self.network.first.to_string());
             command.arg("--folder").arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?);

@@ -33,6 +33,7 @@ pub use settings::{DEFAULT_SEED, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
 
+use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
 use splitbrain_core::wire::control::{Control, Timeouts};
@@ -142,6 +143,7 @@ impl Experiment {
     /// Records in the trace that a command begins.
     pub fn begin_command(&mut self, statement: &Statement) -> Result<(), RunError> {
         let text = statement.canonical();
+        log::info!(target: SCRIPT, "t={} line {}: {text}", self.cluster.now(), statement.place.line);
         self.cluster.record(ScriptEvent::Command { line: statement.place.line, text: &text })?;
         self.set_current(Some((statement.place.line, text)));
         Ok(())

@@ -126,9 +126,21 @@ const MMAP_RULES: &[&[Test]] = &[
 const PRCTL_RULES: &[&[Test]] =
     &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)]];
 
-/// Each row has syscall numbers, and their class. Syscalls that `libc` does not name yet are numbers.
-#[rustfmt::skip]
-pub const TABLE: &[(&[i64], Class)] = &[
+/// Defines `TABLE` from its rows, and `NAMES` from the constants in them.
+macro_rules! table {
+    ($((&[$($number:tt),* $(,)?], $class:expr),)*) => {
+        pub const TABLE: &[(&[i64], Class)] = &[$((&[$($number),*], $class)),*];
+        const NAMES: &[(i64, &str)] = &[$($(($number, stringify!($number)),)*)*];
+    };
+}
+
+/// Returns the name of a syscall, for the diagnostic log.
+pub fn name_of(number: i64) -> &'static str {
+    NAMES.iter().find(|(known, _)| *known == number).map_or("unknown", |(_, name)| name.trim_start_matches("SYS_"))
+}
+
+// Each row has syscall numbers, and their class. Syscalls that `libc` does not name yet are numbers.
+table! {
     // Time.
     (&[SYS_clock_gettime], stop(time::clock_gettime)),
     (&[SYS_clock_getres], file_stop(time::clock_getres)),
@@ -325,7 +337,7 @@ pub const TABLE: &[(&[i64], Class)] = &[
         SYS_set_thread_area, SYS_get_thread_area, SYS_epoll_ctl_old, SYS_epoll_wait_old,
         174, 177, 178, // create_module, get_kernel_syms, query_module
     ], Refuse(Errno::NOSYS)),
-];
+}
 
 #[cfg(test)]
 mod tests {

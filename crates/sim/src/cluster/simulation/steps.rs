@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
 use splitbrain_core::fault::Stall;
 use splitbrain_core::machine::AnyInput;
@@ -164,6 +165,7 @@ impl SimulatedCluster {
             return Ok(());
         }
         node.steps += 1;
+        log::debug!(target: SCRIPT, "{name} t={now} step {}", node.steps);
         node.inputs_ahead = node.inputs_ahead.saturating_sub(1);
         // `show` counts as an effect of the clock's faults. A program that runs by the wall clock does not see this
         // clock, so they have none.

@@ -1,0 +1,21 @@
+//! The modules of the diagnostic log. Users name them in `SPLITBRAIN_LOG`, so they do not follow the source tree.
+
+/// The statements of a script, and the steps of nodes.
+pub const SCRIPT: &str = "master::script";
+/// The schedules of a search, and the attempts to shrink one.
+pub const SEARCH: &str = "master::search";
+/// Starts, fallbacks, signals and exits of the processes of nodes.
+pub const PROCESSES: &str = "process::lifecycle";
+/// The lines between the master and those processes.
+pub const LINES: &str = "process::lines";
+/// The syscalls at which a program stops, and their results.
+pub const SYSCALLS: &str = "supervisor::syscalls";
+/// Threads that start, run, block and exit.
+pub const SCHEDULER: &str = "supervisor::scheduler";
+/// The signals that threads receive.
+pub const SIGNALS: &str = "supervisor::signals";
+/// Deadlines and timers.
+pub const TIME: &str = "supervisor::time";
+
+/// All modules.
+pub const ALL: [&str; 8] = [SCRIPT, SEARCH, PROCESSES, LINES, SYSCALLS, SCHEDULER, SIGNALS, TIME];
