@@ -5,10 +5,11 @@ use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
 use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
 
@@ -80,7 +81,7 @@ impl CrashSweep<'_> {
         let plans = self.plan(&results)?;
         let all = plans.iter().flat_map(|plan| plan.points.iter().map(move |point| (plan, point)));
         let own: Vec<_> = all.enumerate().filter(|(position, _)| self.shard.holds(*position)).collect();
-        self.for_each(&own, &|runner, (_, (plan, point))| {
+        self.in_parallel(&own, &|runner, (_, (plan, point))| {
             let Some(runs) = test_point(runner, plan, point.number)? else { return Ok(()) };
             let mut results = results.lock().expect("no thread panics with it");
             results.add(plan, point, &runs);
@@ -96,7 +97,7 @@ impl CrashSweep<'_> {
     fn plan(&self, results: &Mutex<PointResults>) -> Result<Vec<SeedPlan>, SweepError> {
         let seeds: Vec<_> = self.seeds.clone().unwrap_or(self.script.seed..=self.script.seed).collect();
         let (plans, points) = (Mutex::new(BTreeMap::new()), AtomicUsize::new(0));
-        self.for_each(&seeds, &|runner, seed| {
+        self.in_parallel(&seeds, &|runner, seed| {
             let Some(run) = runner.count(*seed)? else { return Ok(()) };
             let mut plan = SeedPlan::new(self.script, (*seed, &run), self.node, &self.calls)?;
             results.lock().expect("no thread panics with it").add_gaps(&run.gaps);
@@ -117,33 +118,34 @@ impl CrashSweep<'_> {
 
     /// Calls `work` for the items until one fails or the sweep is interrupted. Items begin in order and all that have
     /// begun are finished, so the returned error, that of the first item, does not depend on the threads.
-    fn for_each<T: Sync>(
+    fn in_parallel<T: Sync>(
         &self,
         items: &[T],
         work: &(dyn Fn(&PointRunner<'_>, &T) -> Result<(), SweepError> + Sync),
     ) -> Result<(), SweepError> {
-        let (next, has_failed, jobs) = (AtomicUsize::new(0), AtomicBool::new(false), self.jobs.get().min(items.len()));
-        let serve = |worker: usize| -> Result<(), (usize, SweepError)> {
+        let jobs = self.jobs.get().min(items.len());
+        let serve = |worker: &Worker<'_, T, _>| -> Result<(), (usize, SweepError)> {
             let directory = TemporaryDirectory::new_in(self.directory)
                 .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
                 .map_err(|error| (0, error.into()))?;
             let processes = (self.processes)(directory.path().join("nodes"));
-            let processes = if jobs > 1 { processes.for_worker(worker) } else { processes };
+            let processes = if jobs > 1 { processes.for_worker(worker.index) } else { processes };
             let runner = PointRunner { script: self.script, processes, interruption: self.interruption };
-            while !has_failed.load(Ordering::Relaxed) && self.interruption.early_end().is_none() {
-                let position = next.fetch_add(1, Ordering::Relaxed);
-                let Some(item) = items.get(position) else { break };
+            while self.interruption.early_end().is_none()
+                && let Some((position, item)) = worker.take()
+            {
                 work(&runner, item).map_err(|error| (position, error))?;
             }
             Ok(())
         };
-        let serve = |worker| serve(worker).inspect_err(|_| has_failed.store(true, Ordering::Relaxed)).err();
-        let first = std::thread::scope(|scope| {
-            let threads: Vec<_> = (0..jobs).map(|worker| scope.spawn(move || serve(worker))).collect();
-            let ends = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
-            let errors = ends.filter_map(|end| end.unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-            errors.min_by_key(|(position, _)| *position)
-        });
-        first.map_or(Ok(()), |(_, error)| Err(error))
+        let serve_until_error = |worker: &Worker<'_, T, _>| {
+            if let Err(error) = serve(worker) {
+                worker.cancel_rest();
+                worker.send(error);
+            }
+        };
+        workers::run(items, self.jobs, serve_until_error, |errors| {
+            errors.iter().min_by_key(|(position, _)| *position).map_or(Ok(()), |(_, error)| Err(error))
+        })
     }
 }

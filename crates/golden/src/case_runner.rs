@@ -7,7 +7,9 @@ use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::wire::control::Revision;
+use splitbrain_host::children::end_in_words;
 use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
 
 use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
@@ -21,7 +23,7 @@ use crate::header::GoldenKind;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
-use crate::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
+use crate::run::{GoldenFiles, RunResult, RunStarter};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::variation::variations;
 use crate::wall_time::WallTime;
@@ -42,7 +44,7 @@ pub(super) struct CaseRunner<'a> {
     /// Draws the pages of runs that did not pass, if a report needs them.
     pub(super) pages: Option<&'a PageDrawer>,
     /// The channel to the thread that reports.
-    pub(super) progress: &'a Sender<Progress>,
+    pub(super) worker: &'a Worker<'a, Case, Progress>,
 }
 
 /// A message from a thread that runs cases to the thread that reports.
@@ -352,8 +354,8 @@ impl CaseRunner<'_> {
     /// reporting thread has ended, because the runner is exiting then.
     fn tell_of_unanswered(&self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let (answer, is_told) = channel();
-        let was_sent = self.progress.send(Progress::Accepts(Box::new(outcome.clone()), answer)).is_ok();
-        if was_sent && is_told.recv().is_ok() {
+        self.worker.send(Progress::Accepts(Box::new(outcome.clone()), answer));
+        if is_told.recv().is_ok() {
             return Ok(());
         }
         let attempt = || format!("accept {}", outcome.case.golden.display());

@@ -12,11 +12,11 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use splitbrain_core::base::SystemError;
 use splitbrain_core::base::limits::GOLDEN_LOCK_WALL_SECONDS;
+use splitbrain_host::children::ChildProcesses;
 use splitbrain_host::whole_file::{PARTIAL, write_whole};
 
 use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::comparison::expect_own;
-use crate::run::ChildProcesses;
 use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 
 /// Returns the names of the golden files in a folder. Subfolders belong to other cases, and hidden files are ignored.

@@ -55,7 +55,5 @@ pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
     WorkflowReporter,
 };
-pub use run::{ChildProcesses, end_in_words};
 pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
-pub use splitbrain_host::whole_file::write_whole;
 pub use suite::{Suite, test};

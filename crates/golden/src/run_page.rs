@@ -10,12 +10,13 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use splitbrain_core::base::{Verdict, beginning};
+use splitbrain_host::children::end_in_words;
 
 use crate::case::Case;
 use crate::cause::cause;
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::outcome::CaseOutcome;
-use crate::run::{RunStarter, end_in_words};
+use crate::run::RunStarter;
 
 /// The most characters of the cause of a failure in the head of its page.
 const CAUSE_LETTERS: usize = 400;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::SystemError;
 use splitbrain_core::trace::{Snapshot, TakenSnapshots};
+use splitbrain_host::children::ChildProcesses;
 
 use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::cause::first_difference;
@@ -15,7 +16,6 @@ use crate::comparison;
 use crate::folder::{LockedGolden, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::FindingKind;
-use crate::run::ChildProcesses;
 
 /// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
 /// they were taken.

@@ -5,13 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU32, NonZeroUsize};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::children::{ChildProcesses, ShutdownStage};
 use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Removal;
 use splitbrain_record::KeptRecords;
 use splitbrain_sim::cluster::Interruption;
@@ -25,7 +26,7 @@ use crate::header::GoldenKind;
 use crate::mode::Mode;
 use crate::outcome::CaseStatus;
 use crate::report::Reporters;
-use crate::run::{ChildProcesses, RunStarter, ShutdownStage};
+use crate::run::RunStarter;
 use crate::run_page::PageDrawer;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
@@ -117,11 +118,27 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
     let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
     let pages = reports.need_pages().then(PageDrawer::default);
-    run_all(suite, &found.cases, &starter, (temporary.path(), kept.as_ref(), pages.as_ref()), |finished| {
-        let mut reporter =
-            OrderedReporter { processes: &starter.processes, interruption, reports, summary: &mut summary };
-        reporter.report(finished)
-    })?;
+    let work = |worker: &Worker<'_, Case, Progress>| {
+        let runner = CaseRunner {
+            selection: &suite.selection,
+            starter: &starter,
+            mode: suite.mode,
+            earlier_rules: suite.earlier_rules,
+            new_goldens: suite.new_goldens,
+            repeat: suite.repeat,
+            temporary: temporary.path(),
+            kept: kept.as_ref(),
+            pages: pages.as_ref(),
+            worker,
+        };
+        while !starter.processes.is_shutting_down()
+            && let Some((position, case)) = worker.take()
+        {
+            worker.send(Progress::Finished(position, Box::new(runner.run(case, position))));
+        }
+    };
+    let mut reporter = OrderedReporter { processes: &starter.processes, interruption, reports, summary: &mut summary };
+    workers::run(&found.cases, suite.jobs, work, |progress| reporter.report(&progress))?;
     if interruption.happened() {
         summary.end = SuiteEnd::Interrupted;
     } else if let Some(goldens) = &found.goldens {
@@ -131,61 +148,6 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     summary.wall = start.elapsed();
     reports.end(&summary)?;
     Ok(summary.verdict())
-}
-
-/// Runs the cases in worker threads while this thread reports.
-fn run_all(
-    suite: &Suite,
-    cases: &[Case],
-    starter: &RunStarter,
-    (temporary, kept, pages): (&Path, Option<&KeptRecords>, Option<&PageDrawer>),
-    report: impl FnOnce(&Receiver<Progress>) -> Result<(), SystemError>,
-) -> Result<(), SystemError> {
-    let &Suite { ref selection, mode, earlier_rules, new_goldens, repeat, .. } = suite;
-    let next = AtomicUsize::new(0);
-    std::thread::scope(|scope| {
-        let (sender, receiver) = channel();
-        for worker in 0..suite.jobs.get().min(cases.len()) {
-            let (next, sender) = (&next, sender.clone());
-            let run = move || {
-                let progress = &sender;
-                let runner = CaseRunner {
-                    selection,
-                    starter,
-                    mode,
-                    earlier_rules,
-                    new_goldens,
-                    repeat,
-                    temporary,
-                    kept,
-                    pages,
-                    progress,
-                };
-                run_cases(&runner, cases, next);
-            };
-            let started = std::thread::Builder::new().spawn_scoped(scope, run);
-            // The first thread is required. If a further one cannot be started, the suite only takes longer.
-            if worker == 0 {
-                started.map_err(SystemError::while_trying(|| "start a thread to run scripts".to_owned()))?;
-            }
-        }
-        // The receiver disconnects when the last sender is dropped. Without this, reporting would never end.
-        drop(sender);
-        report(&receiver)
-    })
-}
-
-/// Runs one case after the other until none is left or the runner shuts down.
-fn run_cases(runner: &CaseRunner<'_>, cases: &[Case], next: &AtomicUsize) {
-    while !runner.starter.processes.is_shutting_down() {
-        let position = next.fetch_add(1, Ordering::Relaxed);
-        let Some(case) = cases.get(position) else { return };
-        let outcome = Box::new(runner.run(case, position));
-        // The receiver is gone once a report has failed.
-        if runner.progress.send(Progress::Finished(position, outcome)).is_err() {
-            return;
-        }
-    }
 }
 
 /// Reports outcomes in the order of the cases, whatever order they finish in.

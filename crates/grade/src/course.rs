@@ -5,16 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{OnceLock, mpsc};
-use std::{env, fs, thread};
+use std::sync::OnceLock;
+use std::{env, fs};
 
 use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
 use splitbrain_core::base::{SystemError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
-use splitbrain_golden::{ChildProcesses, end_in_words};
+use splitbrain_host::children::{ChildProcesses, ShutdownStage, end_in_words};
 use splitbrain_host::diagnostic_log;
 use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::xxh3_128;
@@ -88,7 +88,7 @@ pub fn grade(
     let _removal = Removal::at_exit(interruption, &temporary, "/proc/self/exe".into());
     let mut starter = JobStarter { rules: course.rules.clone(), temporary, processes: ChildProcesses::default() };
     let processes = starter.processes.clone();
-    interruption.on_signal(move |_| processes.terminate());
+    interruption.on_signal(move |_| processes.shut_down(ShutdownStage::Terminating));
     starter.test_box(course)?;
     let results = ResultFolder::open(&course.results, course.earlier)?;
     let hidden = submissions.iter().map(|submission| submission.folder.clone());
@@ -182,22 +182,15 @@ type ResumedGrade = (RunResult, bool);
 
 impl Grading<'_> {
     fn grade_all(&self, listener: &mut dyn FnMut(GradingEvent<'_>)) -> Result<Gradebook, SystemError> {
-        let runs = self.runs();
         let runs_per_submission = self.course.scripts.len() * self.course.seeds.len();
-        let (next, (sender, graded)) = (AtomicUsize::new(0), mpsc::channel());
-        thread::scope(|scope| {
-            for worker in 0..self.course.jobs.get().min(runs.len()) {
-                let (sender, next, runs) = (sender.clone(), &next, &runs);
-                scope.spawn(move || {
-                    while let Some(run) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        // Sending fails when nobody takes grades any more.
-                        if self.interruption.happened() || sender.send((*run, self.grade_run(*run, worker))).is_err() {
-                            break;
-                        }
-                    }
-                });
+        let work = |worker: &Worker<'_, RunId, _>| {
+            while !self.interruption.happened()
+                && let Some((_, &run)) = worker.take()
+            {
+                worker.send((run, self.grade_run(run, worker.index)));
             }
-            drop(sender);
+        };
+        workers::run(&self.runs(), self.course.jobs, work, |graded| {
             let (mut book, mut grades) = (Gradebook::default(), vec![BTreeMap::new(); self.submissions.len()]);
             for (run, result) in graded {
                 let Some((grade, is_resumed)) = result? else { continue };
@@ -336,8 +329,8 @@ impl JobStarter {
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("grade").arg(file).current_dir(scratch.path());
         diagnostic_log::pass_to(&mut command);
-        let (end, output) = self.processes.output_of(command, "a job")?;
-        serde_json::from_str(&output)
+        let (end, output, _) = self.processes.run_to_end(command, "a job")?;
+        serde_json::from_str(&output.text())
             .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }.into()))
     }
 

@@ -23,7 +23,8 @@ use splitbrain_core::trace::{
     Death, Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::{end_in_words, first_difference_from};
+use splitbrain_golden::first_difference_from;
+use splitbrain_host::children::end_in_words;
 use splitbrain_logs::exception_in_file;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};

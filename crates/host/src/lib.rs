@@ -1,7 +1,9 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
-//! file modes, temporary directories, atomic file replacement and the diagnostic log. It leaves out child processes,
-//! which are in splitbrain-container and splitbrain-process.
+//! file modes, temporary directories, atomic file replacement, the diagnostic log, and the threads and processes that
+//! run scripts in parallel. The processes of nodes are in splitbrain-container and splitbrain-process.
 
+pub mod capture;
+pub mod children;
 pub mod diagnostic_log;
 pub mod fixed_modes;
 pub mod open_files;
@@ -9,3 +11,4 @@ pub mod original_file;
 pub mod signals;
 pub mod temporary;
 pub mod whole_file;
+pub mod workers;

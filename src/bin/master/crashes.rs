@@ -1,7 +1,6 @@
 //! `master crashes`: crashes a server before each of its disk calls in turn, and saves a script for each group of
 //! failures.
 
-use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, SystemError, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
 use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::workers;
 use splitbrain_process::WallLimit;
 use splitbrain_sim::experiment::{check, parse_checked};
 
@@ -41,7 +41,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
         calls: arguments.calls.clone().unwrap_or(1..=u64::MAX),
         is_torn: arguments.torn,
         shard: arguments.shard.unwrap_or(Shard::WHOLE),
-        jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
+        jobs: workers::count(arguments.jobs),
         directory: directory.path(),
         processes: &|nodes| processes(nodes, &WallLimits::default(), &interruption),
         interruption: &interruption,

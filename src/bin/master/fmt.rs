@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use splitbrain_core::base::{ShellCommand, Verdict};
-use splitbrain_golden::write_whole;
+use splitbrain_host::whole_file::write_whole;
 use splitbrain_script as script;
 use splitbrain_sim::experiment::parse_checked;
 

@@ -1,12 +1,12 @@
 //! `master grade`: gives points to the submissions of a course.
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use splitbrain_console::{erase_progress, fitted};
 use splitbrain_container::{Orphans, ResourceLimits};
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_grade::{BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
+use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::{GradeArguments, OnOrOff};
@@ -117,7 +117,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
         rules: BoxRules { is_on: arguments.sandbox == OnOrOff::On, limits, shared, hidden },
         results: arguments.out.clone(),
         earlier: if arguments.resume { EarlierResults::Resumed } else { EarlierResults::Refused },
-        jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
+        jobs: workers::count(arguments.jobs),
     })
 }
 

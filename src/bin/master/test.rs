@@ -1,7 +1,6 @@
 //! `master test`: compares the transcripts of scripts with their goldens.
 
 use std::io;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use anstream::AutoStream;
@@ -15,6 +14,7 @@ use splitbrain_golden::{
     ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain_host::whole_file::make_folder_of;
+use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
@@ -58,7 +58,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
             shard: arguments.shard,
         },
         program: PathBuf::from("/proc/self/exe"),
-        jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
+        jobs: workers::count(arguments.jobs),
         repeat: arguments.repeat,
         mode,
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
