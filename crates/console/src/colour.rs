@@ -13,7 +13,8 @@ use anstyle::{AnsiColor, Style};
 use splitbrain_core::base::wrap::wrapped_line;
 use splitbrain_core::trace::Sink;
 
-use crate::prose::{InPlaceOfProgress, fitted};
+use crate::progress::InPlaceOfProgress;
+use crate::prose::fitted;
 use crate::width::terminal_width;
 
 /// Errors and failures.

@@ -4,6 +4,7 @@ pub mod colour;
 mod editor;
 mod input;
 mod key_relay;
+mod progress;
 mod prompt;
 mod prose;
 mod terminal;
@@ -11,8 +12,9 @@ mod width;
 
 pub use editor::{Typing, UnreadableLine};
 pub use input::{ConsoleInput, InputLines, OpenedInput};
+pub use progress::{erase_progress, show_progress, show_progress_bar};
 pub use prompt::{complete_with, help_topic, prompt};
-pub use prose::{erase_progress, fitted, show_progress};
+pub use prose::fitted;
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
 pub use width::{terminal_width, width};
 

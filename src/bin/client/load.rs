@@ -1,9 +1,10 @@
 //! `client bench`: puts load on a cluster, and prints its throughput and latencies.
 
+use std::cell::Cell;
 use std::io::{self, Write as _};
 use std::rc::Rc;
 
-use indicatif::{ProgressBar, ProgressStyle};
+use splitbrain_console::{erase_progress, show_progress_bar};
 use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::NodeOptions;
@@ -11,6 +12,9 @@ use splitbrain_standalone::arguments::{BenchArguments, BenchFormat};
 use splitbrain_standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 
 use crate::page;
+
+/// The time between updates of the progress bar. Drawing it after each operation would distort the measurement.
+const PROGRESS_INTERVAL_US: u64 = 50_000;
 
 /// Puts load on the cluster, and prints the measurements.
 pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
@@ -26,13 +30,14 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
         remarks: Rc::new(|text| eprintln!("{text}")),
     };
     let setting = page::setting(&load);
-    let bar = bar(end);
-    let shown = bar.clone();
-    let figures = put(load, move |count, elapsed| match end {
-        LoadEnd::Operations(_) => shown.set_position(count),
-        LoadEnd::After(_) => shown.set_position(elapsed.0 / 1000),
+    let next_update_us = Cell::new(0);
+    let figures = put(load, move |count, Span(elapsed_us)| {
+        if elapsed_us >= next_update_us.get() {
+            next_update_us.set(elapsed_us + PROGRESS_INTERVAL_US);
+            show_progress(end, count, elapsed_us);
+        }
     });
-    bar.finish_and_clear();
+    erase_progress();
     let figures = figures?;
     let text = match arguments.format {
         BenchFormat::Text => in_words(&figures),
@@ -52,14 +57,17 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
     })
 }
 
-/// Returns the progress bar. It is invisible if standard error is not a terminal.
-fn bar(end: LoadEnd) -> ProgressBar {
-    let (length, template) = match end {
-        LoadEnd::Operations(count) => (count, "{bar:40} {pos}/{len} operations, {per_sec}"),
-        LoadEnd::After(span) => (span.0 / 1000, "{bar:40} {elapsed} elapsed"),
-    };
-    let style = ProgressStyle::with_template(template).expect("the template is sound");
-    ProgressBar::new(length).with_style(style)
+/// Shows how much of the load is done, on a terminal.
+fn show_progress(end: LoadEnd, count: u64, elapsed_us: u64) {
+    match end {
+        LoadEnd::Operations(total) => {
+            let rate = count * 1_000_000 / elapsed_us.max(1);
+            show_progress_bar(count, total, 40, &format!("{count}/{total} operations, {rate}/s"));
+        }
+        LoadEnd::After(span) => {
+            show_progress_bar(elapsed_us, span.0, 40, &format!("{}s elapsed", elapsed_us / 1_000_000))
+        }
+    }
 }
 
 fn in_words(figures: &LoadFigures) -> String {

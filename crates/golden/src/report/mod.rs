@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use splitbrain_console::{erase_progress, show_progress_bar};
 use splitbrain_core::base::SystemError;
 
 use crate::case::Case;
@@ -81,13 +81,11 @@ pub enum ReportError {
     Environment(#[from] SystemError),
 }
 
-/// The template of the progress bar.
-const BAR: &str = "{bar:30} {pos}/{len} cases{msg}";
-
 /// Several reports, and a progress bar on standard error if that is a terminal.
 pub struct Reporters {
     reports: Vec<Box<dyn Reporter>>,
-    bar: ProgressBar,
+    cases: u64,
+    finished: u64,
     /// How many cases did not pass.
     failed: usize,
 }
@@ -96,7 +94,7 @@ impl Reporters {
     /// Creates a group of reports, which are written in this order.
     #[must_use]
     pub fn new(reports: Vec<Box<dyn Reporter>>) -> Self {
-        Self { reports, bar: ProgressBar::hidden(), failed: 0 }
+        Self { reports, cases: 0, finished: 0, failed: 0 }
     }
 
     pub(super) fn need_pages(&self) -> bool {
@@ -104,11 +102,8 @@ impl Reporters {
     }
 
     pub(super) fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
-        self.each(|report| report.begin(cases))?;
-        // The bar hides itself if standard error is not a terminal.
-        self.bar = ProgressBar::with_draw_target(Some(cases.len() as u64), ProgressDrawTarget::stderr());
-        self.bar.set_style(ProgressStyle::with_template(BAR).expect("the template is right"));
-        Ok(())
+        self.cases = cases.len() as u64;
+        self.each(|report| report.begin(cases))
     }
 
     pub(super) fn accepts(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
@@ -117,11 +112,15 @@ impl Reporters {
 
     /// Advances the progress bar when a case has finished. Called in any order of cases.
     pub(super) fn finished(&mut self, outcome: &CaseOutcome) {
-        if !outcome.status.is_passed() {
-            self.failed += 1;
-            self.bar.set_message(format!(", {} not passed", self.failed));
-        }
-        self.bar.inc(1);
+        self.failed += usize::from(!outcome.status.is_passed());
+        self.finished += 1;
+        self.show_progress();
+    }
+
+    fn show_progress(&self) {
+        let Self { cases, finished, failed, .. } = *self;
+        let failed = if failed > 0 { format!(", {failed} not passed") } else { String::new() };
+        show_progress_bar(finished, cases, 30, &format!("{finished}/{cases} cases{failed}"));
     }
 
     pub(super) fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
@@ -129,7 +128,7 @@ impl Reporters {
     }
 
     pub(super) fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        self.bar.finish_and_clear();
+        erase_progress();
         // A closed standard output, as after `| head`, must not cost the reports in files.
         let ends: Vec<_> = self.reports.iter_mut().map(|report| report.end(summary)).collect();
         ends.into_iter().collect()
@@ -141,7 +140,9 @@ impl Reporters {
         &mut self,
         report: impl FnMut(&mut Box<dyn Reporter>) -> Result<(), SystemError>,
     ) -> Result<(), SystemError> {
-        let Self { reports, bar, .. } = self;
-        bar.suspend(|| reports.iter_mut().try_for_each(report))
+        erase_progress();
+        self.reports.iter_mut().try_for_each(report)?;
+        self.show_progress();
+        Ok(())
     }
 }
