@@ -17,7 +17,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Exhibit, LostElement, is_heartbeat};
 
 use crate::words::body_in_words;
-use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, TimePoint, TimedOutcome};
+use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint, TimedOutcome};
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,12 +41,8 @@ const STEPS: usize = 30;
 pub fn past(diagram: &Diagram, index: usize) -> Past {
     let operation = &diagram.operations[index];
     let Some(ended) = operation.ended else { return Past { operation: index, ..Past::default() } };
-    // The key is the second word: `get x`, or `read key=x` in a workload. Of a command at a node it is the last one, as in
-    // `exec redis-cli get x`.
-    let is_command = operation.text.starts_with("exec ");
-    let mut words = operation.text.split(' ');
-    let key = if is_command { words.next_back() } else { words.nth(1) };
-    let key = key.unwrap_or_default().rsplit('=').next().unwrap_or_default();
+    let is_command = matches!(operation.request, DrawnRequest::Exec(_));
+    let key = &*operation.request.key();
     let mut of_node: BTreeMap<NodeName, Vec<usize>> = BTreeMap::new();
     for (place, step) in diagram.steps.iter().enumerate() {
         of_node.entry(step.node).or_default().push(place);
@@ -99,10 +95,8 @@ pub fn past(diagram: &Diagram, index: usize) -> Past {
 
 /// Returns the first lost messages that carried what an operation has written, and were sent up to `until`.
 pub(super) fn lost_effects(diagram: &Diagram, operation: &DrawnOperation, until: TimePoint) -> Vec<usize> {
-    // The values follow the name of the operation. Of a compare-and-set only the new value need be sent on.
-    let fields = operation.text.split(' ').skip(1).filter(|field| !field.starts_with("from="));
-    let values = fields.flat_map(|field| words(field.split_once('=').map_or(field, |(_, value)| value)));
-    let values: Vec<_> = values.collect();
+    let values = operation.request.values();
+    let values: Vec<_> = values.iter().flat_map(|value| words(value)).collect();
     let first = diagram.messages.partition_point(|message| message.sent < operation.begun);
     let later = (first..diagram.messages.len()).take_while(|index| diagram.messages[*index].sent <= until);
     let is_lost = |index: &usize| {

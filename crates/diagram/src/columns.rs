@@ -410,7 +410,7 @@ pub fn message_types(diagram: &Diagram) -> Vec<&str> {
 /// messages are of no interest.
 fn step_in_words(step: &Step) -> Option<(String, Tone)> {
     match &step.what {
-        StepKind::Started(program) => Some((format!("starts {program}"), Tone::Change)),
+        StepKind::Started { text, .. } => Some((format!("starts {text}"), Tone::Change)),
         StepKind::Died(how) => Some((how.clone(), Tone::Loss)),
         StepKind::Paused => Some(("paused".to_owned(), Tone::Loss)),
         StepKind::Resumed => Some(("resumed".to_owned(), Tone::Change)),

@@ -136,7 +136,7 @@ impl NodeFaults {
                 }
                 self.begin(step, "dead", &format!("is dead ({how})"));
             }
-            StepKind::Started(_) => self.end(step, "dead"),
+            StepKind::Started { .. } => self.end(step, "dead"),
             StepKind::Paused => self.begin(step, "pause", "is paused"),
             StepKind::Resumed => self.end(step, "pause"),
             StepKind::Fault(text) => self.read_disk_or_clock(step, text),

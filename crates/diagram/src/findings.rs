@@ -235,9 +235,9 @@ impl Diagram {
 
     /// Returns the class with which pages and pictures colour the verdict: `wrong`, `undecided` or `right`.
     pub(super) fn verdict_class(&self) -> &'static str {
-        match self.verdict().chars().next() {
-            Some('✗') => "wrong",
-            Some('✓') => "right",
+        match (self.findings.first(), &self.failed_test, &self.undecided) {
+            (Some(_), ..) | (None, Some(_), None) => "wrong",
+            (None, None, None) if self.is_whole => "right",
             _ => "undecided",
         }
     }

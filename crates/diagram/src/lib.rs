@@ -26,6 +26,7 @@ mod packets;
 mod page;
 mod picture;
 mod reading;
+mod request;
 mod states;
 mod timeline;
 mod unnumbered;
@@ -43,6 +44,7 @@ pub use merged_log::log_as_text;
 pub use page::page;
 pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};
+pub use request::DrawnRequest;
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
 pub use words::visible;
@@ -141,8 +143,13 @@ pub struct Step {
 /// The kinds of events of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepKind {
-    /// The node was started. The text names its protocol or program, after `RESTARTED` if this was not the first start.
-    Started(String),
+    /// The node was started.
+    Started {
+        /// Its protocol or program, after `RESTARTED` if it has run before.
+        text: String,
+        /// Whether it has run before.
+        is_restart: bool,
+    },
     /// The node died: `killed`, `crashed`, or `refused` if it exited by itself because of its disk.
     Died(String),
     /// The node was paused.
@@ -231,7 +238,9 @@ pub struct DrawnOperation {
     pub client: NodeName,
     /// The server that responded, or else the last one that was asked. `None` if the trace names none.
     pub server: Option<NodeName>,
-    /// The operation as in a script, `put a 1`, or the request of a workload, `read key=1`.
+    /// What the client has asked for.
+    pub request: DrawnRequest,
+    /// The request as it is shown.
     pub text: String,
     /// When the operation began.
     pub begun: TimePoint,

@@ -13,7 +13,7 @@ use splitbrain_core::wire::program_disk::DiskLoss;
 use crate::columns::{TIME, Tone, View};
 use crate::reading::NO_ANSWER;
 use crate::words::{padded, visible};
-use crate::{Diagram, DrawnOperation, Judgement, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome};
+use crate::{Diagram, DrawnOperation, Judgement, NoteKind, StepKind, TimePoint, TimedOutcome};
 
 const FAULT_BEGINS: &str = "fault begins: ";
 
@@ -216,11 +216,15 @@ fn node_fault_lines(diagram: &Diagram) -> impl Iterator<Item = LogLine> {
                 Some(losses) => format!("{how} and lost {}", DiskLoss::summary(losses)),
                 None => how.clone(),
             },
-            StepKind::Started(program) if program.starts_with(RESTARTED) => "restarted".to_owned(),
+            StepKind::Started { is_restart: true, .. } => "restarted".to_owned(),
             StepKind::Paused => "paused".to_owned(),
             StepKind::Resumed => "resumed".to_owned(),
             StepKind::Fault(fault) => fault.clone(),
-            StepKind::Started(_) | StepKind::Init | StepKind::Message | StepKind::Timer(_) | StepKind::Control(_) => {
+            StepKind::Started { .. }
+            | StepKind::Init
+            | StepKind::Message
+            | StepKind::Timer(_)
+            | StepKind::Control(_) => {
                 return None;
             }
         };

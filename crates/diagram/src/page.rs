@@ -222,7 +222,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
     });
     data += &table("steps", &diagram.steps, |step| {
         let (what, text) = match &step.what {
-            StepKind::Started(text) => ("started", text.as_str()),
+            StepKind::Started { text, .. } => ("started", text.as_str()),
             StepKind::Died(text) => ("died", text.as_str()),
             StepKind::Paused => ("paused", ""),
             StepKind::Resumed => ("resumed", ""),

@@ -30,8 +30,8 @@ use crate::packets::{WITHOUT_DATA, reset_body, segment_body, shown_body};
 use crate::unnumbered::UnnumberedMessages;
 use crate::words::visible;
 use crate::{
-    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, RESTARTED, Step,
-    StepKind, TimePoint, TimedOutcome,
+    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, Judgement, Note, NoteKind,
+    RESTARTED, Step, StepKind, TimePoint, TimedOutcome,
 };
 
 /// The result of an operation that was not answered.
@@ -175,10 +175,11 @@ impl Reader {
             ("started", Some(node)) => {
                 self.diagram.has_own_program |= line.run.is_some();
                 self.diagram.has_ballots |= line.protocol.as_deref() == Some(multi_paxos::PROTOCOL.name);
-                let again = line.incarnation.filter(|incarnation| *incarnation > 0).map(|_| RESTARTED.to_owned());
+                let is_restart = line.incarnation.is_some_and(|incarnation| incarnation > 0);
+                let again = is_restart.then(|| RESTARTED.to_owned());
                 let program = line.run.as_ref().map(|words| words.join(" ")).or_else(|| line.protocol.clone());
                 let text = again.into_iter().chain(program).collect::<Vec<_>>().join(" ");
-                self.add_step(moment, node, StepKind::Started(text), None);
+                self.add_step(moment, node, StepKind::Started { text, is_restart }, None);
             }
             ("killed" | "crashed" | "refused", Some(node)) => self.die(moment, node, line),
             ("paused", Some(node)) => self.add_step(moment, node, StepKind::Paused, None),
@@ -195,14 +196,15 @@ impl Reader {
             ("io", Some(node)) => self.add_disk_call(moment, node, line),
             ("undone", Some(node)) => self.add_disk_losses(moment, node, line)?,
             ("invoked", Some(client)) => {
-                let text = line.operation.as_ref().map(ToString::to_string).unwrap_or_default();
-                let index = self.begin_operation(moment, client, text);
+                let unknown = DrawnRequest::Message { kind: String::new(), fields: Vec::new() };
+                let request = line.operation.clone().map_or(unknown, DrawnRequest::Store);
+                let index = self.begin_operation(moment, client, request);
                 self.operations.insert(client, index);
             }
             ("completed", Some(client)) => self.complete(moment, client, line)?,
             ("exec", Some(node)) => {
                 let text = line.text.clone().unwrap_or_default();
-                let index = self.begin_operation(moment, node, format!("exec {text}"));
+                let index = self.begin_operation(moment, node, DrawnRequest::Exec(text));
                 self.commands.insert(line.number, index);
             }
             ("exited", Some(_)) => self.end_exec(moment, line),
@@ -585,7 +587,7 @@ impl Reader {
                 && from.service().is_none()
                 && let Some(id) = fields("msg_id")?
             {
-                let index = self.begin_operation(moment, from, request_in_words(kind, body.get())?);
+                let index = self.begin_operation(moment, from, parse_body(kind, body.get())?);
                 let request = serde_json::from_str::<Json>(body.get())?;
                 let named = request[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
                 self.diagram.operations[index].server = if to.is_server() { Some(to) } else { named.or(Some(to)) };
@@ -609,7 +611,7 @@ impl Reader {
             self.requests.remove(&to);
             let operation = &mut self.diagram.operations[operation];
             operation.ended = Some(moment);
-            operation.answer = request_in_words(kind, body.get())?;
+            operation.answer = parse_body(kind, body.get())?.to_string();
             operation.brief_answer = answer_in_brief(kind, body.get())?;
             let code = fields("code")?.and_then(|code| u32::try_from(code).ok()).map(ErrorCode);
             operation.outcome = if kind == "error" { outcome_of_error(code) } else { TimedOutcome::Succeeded };
@@ -631,14 +633,15 @@ fn new_message(sent: TimePoint, (from, to): (NodeName, NodeName), (kind, body): 
 /// Operations.
 impl Reader {
     /// Adds an operation, and returns its index.
-    fn begin_operation(&mut self, begun: TimePoint, client: NodeName, text: String) -> usize {
+    fn begin_operation(&mut self, begun: TimePoint, client: NodeName, request: DrawnRequest) -> usize {
         self.nodes.insert(client);
         let (answer, outcome, judgement) = (NO_ANSWER.to_owned(), TimedOutcome::Unknown, Judgement::Unjudged);
         let index = self.diagram.operations.len();
         self.diagram.operations.push(DrawnOperation {
             client,
             server: None,
-            text,
+            text: request.to_string(),
+            request,
             begun,
             ended: None,
             deadline: None,
@@ -682,9 +685,10 @@ fn outcome_of_error(code: Option<ErrorCode>) -> TimedOutcome {
     if code.is_some_and(ErrorCode::is_definite) { TimedOutcome::Failed } else { TimedOutcome::Unknown }
 }
 
-/// Returns a body as `read key=1`.
-fn request_in_words(kind: &str, body: &str) -> serde_json::Result<String> {
-    Ok(content_of(body)?.iter().fold(kind.to_owned(), |text, (name, value)| format!("{text} {name}={value}")))
+/// Parses the body of a request, or of a response, which is shown in the same way.
+fn parse_body(kind: &str, body: &str) -> serde_json::Result<DrawnRequest> {
+    let fields = content_of(body)?.into_iter().map(|(name, value)| (name, value.to_string())).collect();
+    Ok(DrawnRequest::Message { kind: kind.to_owned(), fields })
 }
 
 /// Returns an answer as `ok`, as its only value, or as `error 20 (KEY_DOES_NOT_EXIST)`.
@@ -695,7 +699,7 @@ fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
         (Some(code), _) => error_in_words(code, content.get("text").and_then(Json::as_str).unwrap_or_default()),
         (None, []) if kind.ends_with("_ok") => "ok".to_owned(),
         (None, [value]) if kind.ends_with("_ok") => value.to_string(),
-        (None, _) => request_in_words(kind, body)?,
+        (None, _) => parse_body(kind, body)?.to_string(),
     })
 }
 

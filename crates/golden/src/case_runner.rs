@@ -377,9 +377,8 @@ impl CaseRunner<'_> {
 
     /// Adds the options of the runs and the arguments of the case to a command.
     fn with_case(&self, command: ShellCommand, case: &Case) -> ShellCommand {
-        let options = self.starter.options.iter().flat_map(|option| option.split(' '));
         command
-            .arguments(options)
+            .arguments(&self.starter.options)
             .script(&case.script)
             .optional("--protocol", case.protocol.map(|protocol| protocol.name))
     }

@@ -127,20 +127,11 @@ fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
     let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
     let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
     if let Some(problem) = finding.evidence.first().filter(|_| lacks_cause) {
-        cause.text = format!("{}: {}", cause.text.trim_end_matches(':'), on_its_own(problem, &finding.evidence[1..]));
+        let summary = finding.summary.as_deref().unwrap_or(problem.trim().trim_end_matches(':'));
+        cause.text = format!("{}: {summary}", cause.text.trim_end_matches(':'));
         cause.lines.push(format!("  {problem}"));
     }
     cause
-}
-
-/// Returns the first line of a problem for a place where nothing follows it. If it refers to the last of the indented
-/// lines below it, it quotes that line.
-fn on_its_own(problem: &str, rest: &[String]) -> String {
-    let problem = problem.trim().trim_end_matches(':');
-    match (problem.strip_suffix(" below"), rest.iter().take_while(|line| line.starts_with(' ')).last()) {
-        (Some(start), Some(last)) => format!("{start}, {}", last.split_whitespace().collect::<Vec<_>>().join(" ")),
-        _ => problem.to_owned(),
-    }
 }
 
 /// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
@@ -222,23 +213,19 @@ mod tests {
             (violation(), "a violation (checked 2 keys)", "a.txt:4: a violation (checked 2 keys): one\n  two\n"),
             (violation(), "a violation: s1 differs", "a.txt:4: a violation: s1 differs\n  one\n  two\n"),
         ] {
-            let (check, identifier, text) = (String::new(), String::new(), text.to_owned());
             let evidence = vec!["one".to_owned(), "two".to_owned()];
-            let finding = ScriptFinding { check, kind, identifier, cause: None, line: 4, text, evidence };
+            let finding = ScriptFinding { kind, line: 4, text: text.to_owned(), evidence, ..ScriptFinding::default() };
             let cause = cause_of_failure(&finding, Path::new("a.txt"));
             assert_eq!(with_cause_first(&format!("failed: a.txt:4: {finding}\n"), &cause), expected);
         }
     }
 
     #[test]
-    fn a_cause_quotes_the_result_that_its_problem_refers_to() {
-        let rest =
-            ["  1 s  c1: write 2: ok", "  2 s  c2: read: 1", "key 1 is wrong", "  3 s  c1: read: 4"].map(String::from);
-        assert_eq!(
-            on_its_own("nothing explains the last result below", &rest),
-            "nothing explains the last result, 2 s c2: read: 1"
-        );
-        assert_eq!(on_its_own("2 writes are lost:", &rest), "2 writes are lost");
+    fn the_summary_of_a_problem_replaces_its_first_line() {
+        let (text, evidence) = ("invalid:".to_owned(), vec!["see below".to_owned()]);
+        let finding =
+            ScriptFinding { text, evidence, summary: Some("c2 read 1".to_owned()), ..ScriptFinding::default() };
+        assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt:0: invalid: c2 read 1");
     }
 
     fn outcome() -> ScriptOutcome {
@@ -263,15 +250,7 @@ mod tests {
     #[test]
     fn what_stopped_a_run_comes_before_findings_and_these_before_unanswered_operations() {
         let evidence = vec!["state".to_owned()];
-        let finding = ScriptFinding {
-            check: "expect".to_owned(),
-            kind: FailureKind::Command,
-            identifier: "f".to_owned(),
-            cause: None,
-            line: 4,
-            text: "f".to_owned(),
-            evidence,
-        };
+        let finding = ScriptFinding { line: 4, text: "f".to_owned(), evidence, ..ScriptFinding::default() };
         let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
         let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..outcome() };
         let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };

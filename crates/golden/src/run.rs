@@ -56,7 +56,7 @@ pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
 pub(super) struct RunStarter {
     /// The path of the program `master`.
     pub(super) program: PathBuf,
-    /// Further options of `master run`, each with its value after a space: `--step-limit 5`.
+    /// Further arguments of `master run`.
     pub(super) options: Vec<String>,
     pub(super) processes: ChildProcesses,
 }
@@ -95,7 +95,7 @@ impl RunStarter {
         }
         command.arg("--record").arg(record);
         command.arg("--parent").arg(std::process::id().to_string());
-        command.args(self.options.iter().flat_map(|option| option.split(' ')));
+        command.args(&self.options);
         command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
         if revision != Revision::Latest {
             command.args(["--revision", revision.name()]);

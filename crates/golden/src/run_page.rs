@@ -65,8 +65,7 @@ fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<Str
     let mut command = Command::new(&starter.program);
     command.arg("show").arg(record).arg("--html").arg(&file).args(options);
     // The record is replayed, so programs of the user's need as much time for a step as in the run.
-    let step_limit = starter.options.iter().filter(|option| option.starts_with("--step-limit "));
-    command.args(step_limit.flat_map(|option| option.split(' ')));
+    command.args(starter.options.iter().skip_while(|argument| *argument != "--step-limit").take(2));
     let (end, _, stderr) =
         starter.processes.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
     let page = fs::read_to_string(&file);

@@ -47,7 +47,7 @@ pub struct Suite {
     pub earlier_rules: EarlierRules,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
     pub new_goldens: Option<GoldenKind>,
-    /// Further options of `master run` for every run, such as `--step-limit 5`.
+    /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
     pub run_options: Vec<String>,
 }
 

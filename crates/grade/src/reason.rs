@@ -47,7 +47,7 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramE
     {
         // A program may print an exception that it has handled, so the line also says what came of it.
         let effect = match left_open_by(diagram, &raised) {
-            Some(operation) => format!("did not respond to `{}`", kind_of(operation)),
+            Some(operation) => format!("did not respond to `{}`", operation.request.name()),
             None if is_stop && outcome.stop_reason == Some(StopReason::NodeDied { node }) => "exited".to_owned(),
             None => return format!("{headline}; {node} logged {exception}"),
         };
@@ -157,8 +157,4 @@ fn unanswered_without_fault(diagram: &Diagram) -> Option<(NodeName, &DrawnOperat
 
 fn is_open_at(operation: &DrawnOperation, moment: TimePoint) -> bool {
     operation.ended.is_none_or(|ended| ended > moment)
-}
-
-fn kind_of(operation: &DrawnOperation) -> &str {
-    operation.text.split(' ').next().unwrap_or_default()
 }

@@ -93,12 +93,12 @@ pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> S
 pub fn limit_options(WallLimits { step, run }: &WallLimits) -> impl Iterator<Item = String> {
     let step = Some(*step).filter(|seconds| *seconds != limits::STEP_WALL_SECONDS);
     let given = [("--step-limit", step), ("--wall-limit", *run)].into_iter();
-    given.filter_map(|(name, seconds)| Some(format!("{name} {}", seconds?)))
+    given.filter_map(|(name, seconds)| Some([name.to_owned(), seconds?.to_string()])).flatten()
 }
 
 /// Completes a command line with the limits and the script.
 fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>) -> String {
-    let command = limit_options(limits).fold(command, |command, option| command.arguments(option.split(' ')));
+    let command = command.arguments(limit_options(limits));
     let command = match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
         (Some(path), _) => command.script(path),
         (None, Some(path)) => command.input(path),

@@ -11,6 +11,7 @@ use serde_json::value::RawValue;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
+use splitbrain_core::trace::json_error_reason;
 use splitbrain_core::wire::{ErrorCode, Stamp};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};
@@ -108,7 +109,7 @@ fn read_own(text: &str) -> Result<Pairing, HistoryError> {
         let explain = |reason: serde_json::Error| match serde_json::from_str(text) {
             Ok(Omission { kind, lines }) if kind == "omitted" => HistoryError::Omitted { line, lines },
             _ if is_header(text) => HistoryError::second_run(line),
-            Ok(_) | Err(_) => HistoryError::Line { line, reason: without_line(&reason) },
+            Ok(_) | Err(_) => HistoryError::Line { line, reason: json_error_reason(&reason) },
         };
         let parsed: Line<'_> = serde_json::from_str(text).map_err(explain)?;
         pairing.check_order(EventOrder { line, index: parsed.index, time: Some(parsed.time) })?;
@@ -116,17 +117,6 @@ fn read_own(text: &str) -> Result<Pairing, HistoryError> {
         pairing.add((line, phase), Some(&function), parsed.call(line).map_err(explain)?)?;
     }
     Ok(pairing)
-}
-
-/// Says what is wrong with the JSON of a line, without the parser's own count of lines.
-fn without_line(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    let reason = text.strip_suffix(&format!(" at line {} column {}", error.line(), error.column())).unwrap_or(&text);
-    match (error.is_data(), error.line()) {
-        (true, _) => reason.to_owned(),
-        (false, 1) => format!("invalid JSON at column {}: {reason}", error.column()),
-        (false, _) => format!("invalid JSON: {reason}"),
-    }
 }
 
 /// Returns the calls that are operations on keys, also those that a workload made by messages.

@@ -90,14 +90,14 @@ impl Workload for Registers {
                 }
                 Explanation::NoneFor(index) => {
                     let broken = operations.iter().find(|call| call.begun == registers[index].begun);
-                    let text = explain(key, &operations, broken.expect("one of these was checked"));
+                    let (text, summary) = explain(key, &operations, broken.expect("one of these was checked"));
                     // The exhibit takes further searches, and only those of the first problems are kept.
                     let is_kept = report.problems.len() < Problem::MAX_SHOWN;
                     let problem =
                         if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
-                    report
-                        .problems
-                        .push(Problem { text, ..problem }.identified_as(format!("key {key} is not linearizable")));
+                    report.problems.push(
+                        Problem { text, summary, ..problem }.identified_as(format!("key {key} is not linearizable")),
+                    );
                 }
             }
         }
@@ -122,8 +122,9 @@ pub(super) fn check_answer(request: &Json, answer: &Json) -> Result<(), String> 
 /// How many operations an explanation shows.
 const SHOWN: usize = 8;
 
-/// Describes the operation whose answer nothing explains, with the last operations that began before it.
-fn explain(key: u64, operations: &[&Call], broken: &Call) -> String {
+/// Describes the operation whose answer nothing explains, with the last operations that began before it. Also returns
+/// the [summary](Problem::summary).
+fn explain(key: u64, operations: &[&Call], broken: &Call) -> (String, Option<String>) {
     let line = |call: &Call| {
         let until = call.decided().map_or_else(|| "?".to_owned(), |ended| format!("{} s", ended.at));
         let request = call.body();
@@ -148,5 +149,7 @@ fn explain(key: u64, operations: &[&Call], broken: &Call) -> String {
     };
     let before: Vec<_> = operations.iter().filter(|one| one.begun <= broken.begun && tells(one)).copied().collect();
     let shown: String = before[before.len().saturating_sub(SHOWN)..].iter().map(|call| line(call)).collect();
-    format!("key {key} is not linearizable: no order of operations explains the last result below{shown}")
+    let claim = format!("key {key} is not linearizable: no order of operations explains the last result");
+    let last = before.last().map(|call| line(call).split_whitespace().collect::<Vec<_>>().join(" "));
+    (format!("{claim} below{shown}"), last.map(|last| format!("{claim}, {last}")))
 }

@@ -37,6 +37,8 @@ pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, Serve
 pub use packet::{PacketFate, packet_body, packet_in_body};
 pub use problem::{Exhibit, LostElement, Problem, WriteConflict, WriteOrder};
 pub use recording::{MachineStart, RecordingLines, write_output};
-pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
+pub use saved_trace::{
+    Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines, json_error_reason,
+};
 pub use sink::{Memory, Sink};
 pub use snapshots::{Snapshot, TakenSnapshots};

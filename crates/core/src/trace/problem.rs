@@ -32,6 +32,9 @@ pub struct Problem {
     /// The frozen words that identify the problem of a workload. See [`Problem::identified_as`].
     #[serde(skip)]
     pub frozen: Option<String>,
+    /// The problem in one line, if the first line of `text` cannot be understood alone.
+    #[serde(skip)]
+    pub summary: Option<String>,
 }
 
 impl Problem {

@@ -109,7 +109,7 @@ pub enum TraceError {
     #[error("not a splitbrain trace of version {TRACE_VERSION}: the first line is not a valid header")]
     Header,
     /// A line is not an event.
-    #[error("line {line} is not a valid event: {}", without_line(reason))]
+    #[error("line {line} is not a valid event: {}", json_error_reason(reason))]
     Line {
         /// The number of the line, from 1.
         line: usize,
@@ -143,7 +143,7 @@ pub enum TraceError {
 }
 
 /// Says what is wrong with the JSON of a line, without the parser's own count of lines.
-fn without_line(error: &serde_json::Error) -> String {
+pub fn json_error_reason(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let reason = text.strip_suffix(&format!(" at line {} column {}", error.line(), error.column())).unwrap_or(&text);
     match (error.is_data(), error.line()) {
@@ -331,7 +331,7 @@ impl<R: BufRead> SavedTrace<R> {
     #[must_use]
     pub fn error(&self, reason: serde_json::Error) -> TraceError {
         match self.recorded {
-            Some(_) => TraceError::Recording { line: self.line, why: without_line(&reason) },
+            Some(_) => TraceError::Recording { line: self.line, why: json_error_reason(&reason) },
             None => TraceError::Line { line: self.line, reason },
         }
     }

@@ -115,17 +115,16 @@ two_texts! {
             frozen("{workload} has no figure `{metric}`; it has {}", listed(known))
             message("{workload} has no metric `{metric}`; its metrics are {}", listed(known)),
 
-        // Expectations. `prefix` is empty, or the script's own message followed by `: `.
-        Unexpected(prefix: String, expected: String, found: String) =>
-            frozen("{prefix}expected {expected}; found {found}")
-            message("`expect {expected}` failed{}: found {found}", script_message(prefix)),
+        // Expectations. `label` is the script's own message.
+        Unexpected(label: Option<String>, expected: String, found: String) =>
+            frozen("{}expected {expected}; found {found}", enclosed("", label.as_deref(), ": "))
+            message("`expect {expected}` failed{}: found {found}", enclosed(" (\"", label.as_deref(), "\")")),
         UnmetRequirement(required: String, metric: String) =>
             frozen("expected {required}; found {metric}")
             message("`require {required}` failed: the measured value is {metric}"),
         DidNotSucceed(command: String) => frozen("expected `{command}` to succeed"),
-        // `output` is empty, or a colon followed by what the command printed.
-        DidNotFail(command: String, output: String) =>
-            frozen("expected `{command}` to fail; it succeeded{output}")
+        DidNotFail(command: String, output: Vec<String>) =>
+            frozen("expected `{command}` to fail; it succeeded{}", frozen_output(output))
             message("expected `{command}` to fail, but it succeeded{}", output_in_words(output)),
     }
 }
@@ -163,7 +162,7 @@ two_texts! {
             frozen("something waits to be decided at {}", listed(servers))
             message("operations are still uncommitted on {}", listed(servers)),
         Digests(components: Vec<DigestGroups>) =>
-            frozen("{}", joined(components, " differs from ", " without a digest")),
+            frozen("{}", joined(components)),
     }
 }
 
@@ -179,27 +178,35 @@ impl Disagreement {
 }
 
 /// Returns `s1 = s2 differs from s3`. Frozen texts depend on this form.
-fn joined(components: &[DigestGroups], differs: &str, no_digest: &str) -> String {
+fn joined(components: &[DigestGroups]) -> String {
     let group = |(names, has_digest): &(Vec<String>, bool)| match has_digest {
         true => names.join(" = "),
-        false => listed(names) + no_digest,
+        false => listed(names) + " without a digest",
     };
-    let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(differs);
+    let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(" differs from ");
     components.iter().map(component).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns the script's own message in the `prefix` of [`CommandFailure::Unexpected`], in quotes and parentheses.
-fn script_message(prefix: &str) -> String {
-    prefix.strip_suffix(": ").map_or_else(String::new, |message| format!(" (\"{message}\")"))
+/// Returns `text` between `before` and `after`, or an empty string if there is no text.
+fn enclosed(before: &str, text: Option<&str>, after: &str) -> String {
+    text.map_or_else(String::new, |text| format!("{before}{text}{after}"))
 }
 
 /// Returns the `output` of [`CommandFailure::DidNotFail`] with a label.
-fn output_in_words(output: &str) -> String {
-    match output.strip_prefix(": ") {
-        Some("success") => String::new(),
-        Some(line) => format!(" with the output `{line}`"),
-        None if output.is_empty() => String::new(),
-        None => format!(" with this output{output}"),
+fn output_in_words(output: &[String]) -> String {
+    match output {
+        [] => String::new(),
+        [line] if line == "success" => String::new(),
+        [line] => format!(" with the output `{line}`"),
+        _ => format!(" with this output{}", frozen_output(output)),
+    }
+}
+
+fn frozen_output(output: &[String]) -> String {
+    match output {
+        [] => String::new(),
+        [line] => format!(": {line}"),
+        _ => format!(":\n  {}", output.join("\n  ")),
     }
 }
 

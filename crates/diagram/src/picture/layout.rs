@@ -7,9 +7,7 @@ use splitbrain_core::base::{NodeName, Time};
 use crate::columns::View;
 use crate::disk_calls::losses_in_words;
 use crate::words::changes_in_words;
-use crate::{
-    Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, RESTARTED, StepKind, TimePoint,
-};
+use crate::{Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, StepKind, TimePoint};
 
 /// The height of a row of a node, which has space for two labels. This and the next length are in pixels.
 pub const ROW: usize = 32;
@@ -88,8 +86,8 @@ impl<'d> Layout<'d> {
                 StepKind::Died(text) | StepKind::Fault(text) => Some((text.clone(), "warning")),
                 StepKind::Paused => Some(("paused".to_owned(), "warning")),
                 StepKind::Resumed => Some(("resumed".to_owned(), "state")),
-                StepKind::Started(program) if program.starts_with(RESTARTED) => Some(("restarted".to_owned(), "state")),
-                StepKind::Started(_)
+                StepKind::Started { is_restart: true, .. } => Some(("restarted".to_owned(), "state")),
+                StepKind::Started { .. }
                 | StepKind::Init
                 | StepKind::Message
                 | StepKind::Timer(_)

@@ -224,11 +224,10 @@ pub fn expect(
         let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
         return experiment.report_gap(Gap::new(kind, Impact::Undecided, message));
     }
-    let prefix = message.map_or_else(String::new, |message| format!("{message}: "));
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let (expected, found) = (format!("{expectation}{within}"), result.found);
-    let failure = CommandFailure::Unexpected(prefix, expected.clone(), found.clone());
+    let failure = CommandFailure::Unexpected(message.map(str::to_owned), expected.clone(), found.clone());
     if experiment.cluster.has_crashed_early() {
         return experiment.report_finding(&failure);
     }
@@ -254,12 +253,7 @@ pub fn expect_failure(experiment: &mut Experiment, command: &Statement) -> Resul
 /// Returns the finding that a command did not fail, with its output.
 fn describe_success(command: &Statement, ExpectedFailure { shown, lines, .. }: ExpectedFailure) -> CommandFailure {
     let shown: Vec<_> = shown.iter().map(|line| quoted(line)).collect();
-    let output = match &*shown {
-        [] => String::new(),
-        [line] => format!(": {line}"),
-        _ => format!(":\n  {}", first_lines(shown, lines, "line").join("\n  ")),
-    };
-    CommandFailure::DidNotFail(quoted(&command.canonical()), output)
+    CommandFailure::DidNotFail(quoted(&command.canonical()), first_lines(shown, lines, "line"))
 }
 
 /// Returns the servers that a claim about several servers names. Returns `None` if it names none.

@@ -79,7 +79,7 @@ impl CommandOutput {
 }
 
 /// A finding of a check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Default)]
 pub struct ScriptFinding {
     /// The name of the check: one of `verify`, a workload, or a command.
     pub check: String,
@@ -95,6 +95,9 @@ pub struct ScriptFinding {
     pub text: String,
     /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
     pub evidence: Vec<String>,
+    /// The [summary](Problem::summary) of the first problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
 }
 
 /// A failure that is about to be reported.
@@ -325,8 +328,10 @@ impl Experiment {
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
         let (check, first) = (check.to_owned(), first.to_owned());
+        let summary = problems.first().and_then(|problem| problem.summary.clone());
         let identifier = identifier_of(&frozen);
-        let finding = ScriptFinding { check, kind: kind.clone(), identifier, cause, line, text: first, evidence };
+        let finding =
+            ScriptFinding { check, kind: kind.clone(), identifier, cause, line, text: first, evidence, summary };
         self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding {
             line,
