@@ -4,9 +4,9 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
 use crate::support::messages::{assert_output, message};
+use crate::support::python::python_interpreter;
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";
 

@@ -4,9 +4,9 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 

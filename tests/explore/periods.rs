@@ -5,9 +5,9 @@ use std::fs;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
 fn master(directory: &TempDir, script: &str, arguments: &str) -> String {

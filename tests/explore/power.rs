@@ -6,8 +6,8 @@ use std::path::Path;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
+use crate::support::python::python_interpreter;
 
 /// A directory with a script, in which a search saves its findings.
 struct Search(TempDir);

@@ -4,8 +4,8 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
+use crate::support::python::python_interpreter;
 
 /// The ways in which a script can say when faults happen.
 const ENDINGS: [&str; 2] = ["", "nemesis for 3s\nexpect alive s1\n"];

@@ -18,10 +18,10 @@ use splitbrain_protocols::PROTOCOLS;
 use splitbrain_sim::cluster::Interruption;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-use crate::support::python::{search_path};
+use crate::support::python::search_path;
 
 /// A script that passes, and prints `a:1`.
 pub const SMALL: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nprintStore 0\n";

@@ -15,9 +15,9 @@ use tempfile::TempDir;
 use test_needs::needs;
 use test_series::one_of;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{golden, master_in};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 const RIGHT: &str = include_str!("../../examples/course/submissions/right/server.py");
 
@@ -31,8 +31,10 @@ struct Desk {
 impl Desk {
     /// Returns a desk with the scripts of the course that begin with these digits, and the right submission.
     fn with_scripts(digits: &str) -> Self {
-        let prefix =
-            Command::new(python_interpreter()).args(["-c", "import sys; print(sys.base_prefix)"]).output().expect("Python");
+        let prefix = Command::new(python_interpreter())
+            .args(["-c", "import sys; print(sys.base_prefix)"])
+            .output()
+            .expect("Python");
         let python = PathBuf::from(String::from_utf8_lossy(&prefix.stdout).trim());
         let desk = Self { folder: tempfile::tempdir().expect("a folder"), python };
         for script in fs::read_dir("examples/course/scripts").expect("the course").flatten() {

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::python::{search_path};
+use crate::support::python::search_path;
 
 const README: &str = include_str!("../../README.md");
 /// The files of the repository that the commands read.

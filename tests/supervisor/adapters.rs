@@ -6,10 +6,10 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use super::disk_examples::run as run_with_debian_path;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 const RUN: &str = "run \"python3 server.py\" port=80 adapter=\"python3 adapter.py {name} {data}\"\n";
 

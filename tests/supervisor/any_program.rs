@@ -11,11 +11,11 @@ use std::process::Command;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
+use crate::support::python::python_interpreter;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/any-program.md"));

@@ -5,9 +5,9 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
 const ECHOES: &str = "run \"NODE echo 7000 {id}\" network=localhost port={id+7000}\ncluster servers=3 clients=1\n";

@@ -5,9 +5,9 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use super::setup::{IDLE_SERVERS, directory_with, output_of, stdout_of};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 fn programs() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor"))
@@ -16,7 +16,8 @@ fn programs() -> &'static Path {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
-    let native = stdout_of(&Command::new(python_interpreter()).arg("sockets.py").current_dir(programs()).output().unwrap());
+    let native =
+        stdout_of(&Command::new(python_interpreter()).arg("sockets.py").current_dir(programs()).output().unwrap());
     assert!(native.contains("\na_blocking_write_is_whole (True, [12048000])\n"), "{native}");
     assert_eq!(output_of(programs(), &format!("{IDLE_SERVERS}exec s1 \"python3 sockets.py\" within 90s\n")), native);
 }

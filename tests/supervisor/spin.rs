@@ -9,8 +9,8 @@ use std::process::Command;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
+use crate::support::python::python_interpreter;
 
 const PROGRAMS: &str = "tests/supervisor/spin";
 const ONE_NODE: &str = "run \"sleep 1000\" network=localhost\ncluster servers=1\n";

@@ -7,9 +7,9 @@ use std::process::Output;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::python::python_interpreter;
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";
 const AWAIT_CLIENT: &str = "exec c1 \"sh -c 'until rm /tmp/ready 2>/dev/null; do sleep 0.05; done'\" within 30s";

@@ -7,7 +7,7 @@ pub mod generated;
 pub mod in_memory;
 pub mod manual;
 pub mod messages;
-pub mod python;
 pub mod ports;
 pub mod pseudo_terminal;
+pub mod python;
 pub mod waiting;

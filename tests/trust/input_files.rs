@@ -10,9 +10,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
 
-use crate::support::python::{python_interpreter};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::messages::{assert_output, message};
+use crate::support::python::python_interpreter;
 
 /// Returns the exit code of `master check` for a history, and what it prints.
 fn check(history: impl AsRef<[u8]>) -> (i32, String) {
@@ -210,7 +210,8 @@ fn reports_and_diagrams_are_well_formed_xml() {
     for (arguments, file) in [(["test", &name, "--junit"], "report.xml"), (["show", &name, "--svg"], "run.svg")] {
         master_in(folder.path()).args(arguments).arg(file).env("TMPDIR", folder.path()).output().unwrap();
         let parse = "import sys, xml.etree.ElementTree as tree; tree.parse(sys.argv[1])";
-        let parsed = Command::new(python_interpreter()).args(["-c", parse, file]).current_dir(folder.path()).output().unwrap();
+        let parsed =
+            Command::new(python_interpreter()).args(["-c", parse, file]).current_dir(folder.path()).output().unwrap();
         assert!(parsed.status.success(), "{file}: {parsed:?}");
     }
 }

@@ -10,8 +10,8 @@ use splitbrain_core::base::{Dice, Draw, ShellCommand, is_printable};
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::python::{search_path};
 use crate::support::messages::message;
+use crate::support::python::search_path;
 
 /// Names that a shell or an option parser would misread. Some create the file `ran` if they are not quoted.
 const NAMES: [&[u8]; 8] =

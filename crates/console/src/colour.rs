@@ -161,7 +161,7 @@ pub fn transcript_sink(out: &Sink) -> Sink {
 
 /// Fits a line of a transcript to the terminal if it is a warning or a finding, which standard error does not show then.
 fn fitted_warning(line: &str) -> String {
-    let warning = line.trim_start().strip_prefix("! ").filter(|_| line.starts_with(' '));
+    let warning = if line.starts_with(' ') { line.trim_start().strip_prefix("! ") } else { None };
     match warning.and_then(|text| Some((text.trim_start(), terminal_width(&io::stdout())?))) {
         Some((text, width)) => wrapped_line(line, width, &" ".repeat(line.len() - text.len() + 2)),
         None => line.to_owned(),

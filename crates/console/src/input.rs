@@ -210,9 +210,10 @@ fn take_line(reader: &mut impl BufRead) -> io::Result<Typed> {
     }
     line.pop_if(|last| *last == b'\n');
     line.pop_if(|last| *last == b'\r');
-    Ok(Typed::Line(match line.len() > limits::SCRIPT_LINE_BYTES {
-        true => Err(UnreadableLine::TooLong),
-        false => String::from_utf8(line).map_err(|_| UnreadableLine::NotUtf8),
+    Ok(Typed::Line(if line.len() > limits::SCRIPT_LINE_BYTES {
+        Err(UnreadableLine::TooLong)
+    } else {
+        String::from_utf8(line).map_err(|_| UnreadableLine::NotUtf8)
     }))
 }
 

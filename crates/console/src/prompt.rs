@@ -183,12 +183,11 @@ impl Session {
         let transcript = Transcript::new(transcript_sink(&out(OutputForm::Transcript)), options.snapshots);
         let (plain, err) = (out(OutputForm::Plain), options.err.clone());
         // If the transcript is on the terminal, it has the warnings too. Then they are printed only in the other form.
-        let warnings = match shows_warnings_twice(&options.out, &err) {
-            true => {
-                let part = OutputInForm { form: OutputForm::Plain, chosen: form.clone(), out: err.clone() };
-                Sink::new("standard error", part)
-            }
-            false => err.clone(),
+        let warnings = if shows_warnings_twice(&options.out, &err) {
+            let part = OutputInForm { form: OutputForm::Plain, chosen: form.clone(), out: err.clone() };
+            Sink::new("standard error", part)
+        } else {
+            err.clone()
         };
         let options = RunOptions { form: OutputForm::Plain, out: plain, err: warnings, ..options };
         let mut runner = Runner::new(options, NAME);

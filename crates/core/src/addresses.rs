@@ -42,8 +42,8 @@ pub fn ipv6_of(address: Ipv4Addr) -> Ipv6Addr {
 /// Returns the IPv4 address that belongs to an IPv6 address.
 fn ipv4_of(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let octets = address.octets();
-    let last = octets.last_chunk::<4>().filter(|_| octets.starts_with(&PREFIX))?;
-    Some(Ipv4Addr::from(*last))
+    let [.., a, b, c, d] = octets;
+    octets.starts_with(&PREFIX).then(|| Ipv4Addr::new(a, b, c, d))
 }
 
 /// Returns the node with this address.

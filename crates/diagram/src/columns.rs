@@ -267,8 +267,8 @@ fn step_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
     let lines = diagram.steps.iter().flat_map(|step| {
         // Programs with a network of their own wake up much more often than they do something that is shown.
         let is_idle = diagram.has_packets && matches!(step.what, StepKind::Timer(_));
-        let input = step_in_words(step).filter(|_| view.types.is_empty() && !is_idle);
-        let log: Vec<_> = step.log.lines().filter(|_| view.types.is_empty()).collect();
+        let input = if view.types.is_empty() && !is_idle { step_in_words(step) } else { None };
+        let log: Vec<_> = if view.types.is_empty() { step.log.lines().collect() } else { Vec::new() };
         // A line about one that is left out would take as much room as that.
         let left_out = if log.len() > LOG_LINES + 1 { log.len() - LOG_LINES } else { 0 };
         let (left_out, shown) = log.split_at(left_out);
@@ -339,9 +339,15 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
             }
             Some(Cause::Operation(place)) => add(visible(&diagram.operations[place].text), Tone::Command),
             None if diagram.has_packets && matches!(step.what, StepKind::Timer(_)) => {}
-            Some(Cause::Step(_)) | None => step_in_words(step).into_iter().for_each(|(text, tone)| add(text, tone)),
+            Some(Cause::Step(_)) | None => {
+                if let Some((text, tone)) = step_in_words(step) {
+                    add(text, tone);
+                }
+            }
         }
-        changes_in_words(&step.changes, diagram.word_for_term()).into_iter().for_each(|text| add(text, Tone::Change));
+        for text in changes_in_words(&step.changes, diagram.word_for_term()) {
+            add(text, Tone::Change);
+        }
     }
     let operation = &diagram.operations[past.operation];
     let is_in_force = |fault: &&DrawnFault| {

@@ -34,7 +34,7 @@ pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Ton
         wrapped(&visible(&format!("{name}: {}", diagram.verdict())), view.width) + "\n"
     };
     let is_any_wrong = runs.iter().any(|(diagram, _)| diagram.verdict_class() != "right");
-    let verdicts: String = runs.iter().filter(|_| is_any_wrong).map(verdict).collect();
+    let verdicts = if is_any_wrong { runs.iter().map(verdict).collect() } else { String::new() };
     if after.is_empty() {
         return format!("{out}all {} lines are the same\n{verdicts}", before.len());
     }

@@ -104,7 +104,7 @@ pub(super) struct DiskCallReader {
 
 impl DiskCallReader {
     /// Reads an `io` event, which follows that of its step.
-    pub fn read_call(&mut self, diagram: &mut Diagram, (moment, node): (TimePoint, NodeName), call: DiskCall) {
+    pub fn read_call(&mut self, diagram: &mut Diagram, moment: TimePoint, node: NodeName, call: DiskCall) {
         let step = diagram.steps.last().filter(|step| {
             let is_input =
                 matches!(step.what, StepKind::Init | StepKind::Message | StepKind::Timer(_) | StepKind::Control(_));

@@ -60,7 +60,9 @@ impl LinkFaultReader {
         let new = || FaultInForce { links: BTreeSet::new(), parts: Vec::new() };
         let FaultInForce { links, parts } = self.in_force.entry(name.clone()).or_insert_with(new);
         if change.lifted {
-            change.links.links().for_each(|link| _ = links.remove(&link));
+            for link in change.links.links() {
+                links.remove(&link);
+            }
         } else {
             links.extend(change.links.links());
         }
@@ -87,7 +89,9 @@ impl LinkFaultReader {
         // `deliver` exempts messages from faults, and is none itself.
         faults.retain(|fault| fault.kind != "deliver");
         let mut of_nodes = NodeFaults::default();
-        diagram.steps.iter().for_each(|step| of_nodes.read(step));
+        for step in &diagram.steps {
+            of_nodes.read(step);
+        }
         faults.extend(of_nodes.faults);
         faults.sort_by_key(|fault| fault.begun);
         faults
@@ -99,7 +103,9 @@ fn partitions_in_notes(diagram: &Diagram) -> Vec<DrawnFault> {
     let mut faults: Vec<DrawnFault> = Vec::new();
     for note in &diagram.notes {
         let is_healed = note.kind == NoteKind::Command && ["heal", "network reset"].contains(&&*note.text);
-        if let Some(last) = faults.last_mut().filter(|_| is_healed || note.kind == NoteKind::Partition) {
+        if (is_healed || note.kind == NoteKind::Partition)
+            && let Some(last) = faults.last_mut()
+        {
             last.ended.get_or_insert(note.moment);
         }
         if note.kind == NoteKind::Partition {

@@ -140,7 +140,9 @@ fn log_lines(diagram: &Diagram) -> Vec<LogLine> {
             }
         }
     }
-    lines.iter_mut().for_each(|line| line.text = without_colours(line.text.trim_end()).replace('\t', "    "));
+    for line in lines.iter_mut() {
+        line.text = without_colours(line.text.trim_end()).replace('\t', "    ");
+    }
     lines.retain(|line| !line.text.is_empty());
     lines
 }
@@ -172,9 +174,13 @@ fn operation_lines(diagram: &Diagram) -> Vec<LogLine> {
             TimedOutcome::Unknown => "info",
         };
         let timeout = timeout_of(operation, diagram);
-        timeout.into_iter().for_each(|at| add(at, LogSource::Completion(index), format!("info {request} → timeout")));
+        if let Some(at) = timeout {
+            add(at, LogSource::Completion(index), format!("info {request} → timeout"));
+        }
         // Without a reply, an operation ends only at its client's next request.
-        if let Some(ended) = operation.ended.filter(|_| timeout.is_none() || brief_answer != NO_ANSWER) {
+        if (timeout.is_none() || brief_answer != NO_ANSWER)
+            && let Some(ended) = operation.ended
+        {
             let outcome = if timeout.is_some() { "late reply to" } else { outcome };
             let text = format!("{}{outcome} {request} → {brief_answer}", judgement.mark());
             add(ended, LogSource::Completion(index), text);
@@ -296,11 +302,14 @@ mod tests {
 
     #[test]
     fn a_timeout_has_a_line_at_its_deadline_and_a_later_reply_is_not_ok() {
-        let message = |at: u64, id: u64, is_request: bool| match is_request {
-            true => json!({"at": at, "kind": "sent", "from": "c1", "to": "s1", "type": "write", "message": at,
-                "body": {"type": "write", "msg_id": id}, "workload": {"timeout": 10}}),
-            false => json!({"at": at, "kind": "received", "from": "s1", "to": "c1", "type": "write_ok", "message": at,
-                "body": {"type": "write_ok", "in_reply_to": id}}),
+        let message = |at: u64, id: u64, is_request: bool| {
+            if is_request {
+                json!({"at": at, "kind": "sent", "from": "c1", "to": "s1", "type": "write", "message": at,
+                "body": {"type": "write", "msg_id": id}, "workload": {"timeout": 10}})
+            } else {
+                json!({"at": at, "kind": "received", "from": "s1", "to": "c1", "type": "write_ok", "message": at,
+                "body": {"type": "write_ok", "in_reply_to": id}})
+            }
         };
         let events = [(0, 1, true), (15, 2, true), (30, 2, false), (40, 3, true), (50, 3, false), (55, 4, true)];
         let mut trace = format!("{}\n", json!({"format": "splitbrain trace", "version": 1}));

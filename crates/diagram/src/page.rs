@@ -99,7 +99,7 @@ fn timeline(diagram: &Diagram) -> String {
     }
     let mut timeline = Timeline::default();
     for operation in &diagram.operations {
-        let timed_out = operation.deadline.filter(|_| operation.outcome == TimedOutcome::Unknown);
+        let timed_out = if operation.outcome == TimedOutcome::Unknown { operation.deadline } else { None };
         let ended = operation.ended.map_or(diagram.end, |ended| ended.at);
         let ended = timed_out.map_or(ended, |deadline| deadline.min(ended));
         timeline.add_operation(ended, ended - operation.begun.at, operation.outcome);
@@ -110,7 +110,9 @@ fn timeline(diagram: &Diagram) -> String {
     for step in diagram.steps.iter().filter(|step| step.changes.role == Some(ServerRole::Leader)) {
         timeline.add_leader(step.moment.at, &format!("{} is leader", step.node));
     }
-    diagram.findings.iter().for_each(|finding| timeline.add_finding(finding.wrong_moment(diagram).at));
+    for finding in &diagram.findings {
+        timeline.add_finding(finding.wrong_moment(diagram).at);
+    }
     timeline.chart(diagram.end)
 }
 

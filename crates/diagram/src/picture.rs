@@ -60,7 +60,9 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     for (row, text) in verdict.iter().enumerate() {
         canvas.text(&format!("verdict {}", diagram.verdict_class()), (10, (row + 2) * (TEXT_LINE + 3)), text);
     }
-    diagram.faults.iter().for_each(|fault| canvas.fault(fault));
+    for fault in &diagram.faults {
+        canvas.fault(fault);
+    }
     canvas.nodes(height);
     canvas.events();
     canvas.messages();

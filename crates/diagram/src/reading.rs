@@ -163,7 +163,9 @@ struct Reader {
 impl Reader {
     fn read(&mut self, line: &Line<'_>) -> serde_json::Result<()> {
         let moment = TimePoint { event: line.event, at: line.at };
-        line.faults.iter().for_each(|change| self.link_faults.read(moment, change));
+        for change in &line.faults {
+            self.link_faults.read(moment, change);
+        }
         self.diagram.end = self.diagram.end.max(line.at);
         // The disk of a node may be ready for a delayed message before this event.
         self.send_delayed(moment);
@@ -295,8 +297,10 @@ impl Reader {
 
     fn end_command(&mut self) {
         // An expectation that Ctrl-C has ended gives a warning, and has judged nothing.
-        let expectation = self.expectation.take().filter(|_| !self.has_warned);
-        if let Some(index) = expectation.and_then(|command| self.operation_named_in(&command)) {
+        if let Some(command) = self.expectation.take()
+            && !self.has_warned
+            && let Some(index) = self.operation_named_in(&command)
+        {
             self.diagram.operations[index].judgement = Judgement::Right;
         }
         self.begun_by_command.clear();
@@ -330,7 +334,9 @@ impl Reader {
         let text = line.text.clone().unwrap_or_default();
         let mut problems = if line.problems.is_empty() { vec![text.clone().into()] } else { line.problems.clone() };
         let kind = line.failure.clone().unwrap_or_else(|| upgrade_finding(&text, &mut problems));
-        problems.iter_mut().for_each(drop_partial_cycle);
+        for problem in problems.iter_mut() {
+            drop_partial_cycle(problem);
+        }
         // Checks of answers name their calls themselves. Any other finding is about the command that reports it.
         let is_expectation = matches!(problems[0].exhibit, Some(Exhibit::Expectation { .. }));
         if line.kind == "finding" && (line.problems.is_empty() || is_expectation) {
@@ -369,7 +375,7 @@ impl Reader {
 
     fn step(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
         let (what, cause) = match line.line {
-            Some(input) => self.read_input(moment, (node, line.message), input.get())?,
+            Some(input) => self.read_input(moment, node, line.message, input.get())?,
             // The trace has no inputs of programs with a network that follow from the rest of it.
             None => match line.message {
                 Some(number) => {
@@ -387,7 +393,8 @@ impl Reader {
     fn read_input(
         &mut self,
         moment: TimePoint,
-        (node, number): (NodeName, Option<u64>),
+        node: NodeName,
+        number: Option<u64>,
         input: &str,
     ) -> serde_json::Result<(StepKind, Option<Cause>)> {
         let LineToNode { src, body, .. } = serde_json::from_str(input)?;
@@ -404,7 +411,7 @@ impl Reader {
             }
             (speaker, _) => match speaker.parse::<NodeName>() {
                 Ok(speaker) => {
-                    let message = self.find(number, (speaker, node), (&kind, body));
+                    let message = self.find(number, (speaker, node), &kind, body);
                     (StepKind::Message, self.arrive(moment, message).map(Cause::Message))
                 }
                 Err(_) => (StepKind::Control(kind.into_owned()), None),
@@ -420,7 +427,7 @@ impl Reader {
         let mut numbers = line.first_sent.into_iter().flat_map(|first| first..=u64::MAX);
         self.unnumbered.begin_step();
         for (position, output) in line.outputs.iter().enumerate() {
-            let Some(message) = self.read_output(moment, (node, step), output.get())? else { continue };
+            let Some(message) = self.read_output(moment, node, step, output.get())? else { continue };
             let number = numbers.next();
             match number.and_then(|number| Some((*line.leave_at.get(&number)?, number))) {
                 Some(departure) => _ = self.delayed.insert(departure, message),
@@ -437,7 +444,8 @@ impl Reader {
     fn read_output(
         &mut self,
         moment: TimePoint,
-        (node, step): (NodeName, usize),
+        node: NodeName,
+        step: usize,
         output: &str,
     ) -> serde_json::Result<Option<DrawnMessage>> {
         let LineFromNode { dest, body, .. } = serde_json::from_str(output)?;
@@ -452,7 +460,7 @@ impl Reader {
                 let packet = shown_body(kind, body);
                 self.diagram.has_packets |= packet.is_some();
                 let body = packet.as_deref().unwrap_or(body);
-                let message = dest.parse().ok().map(|to| new_message(moment, (node, to), (kind, body)));
+                let message = dest.parse().ok().map(|to| new_message(moment, (node, to), kind, body));
                 return Ok(message.map(|message| DrawnMessage { step: Some(step), ..message }));
             }
         }
@@ -462,7 +470,7 @@ impl Reader {
     fn add_disk_call(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) {
         let Some(call) = line.io.clone() else { return };
         self.nodes.insert(node);
-        self.disk_calls.read_call(&mut self.diagram, (moment, node), call);
+        self.disk_calls.read_call(&mut self.diagram, moment, node, call);
     }
 
     fn add_disk_losses(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
@@ -517,10 +525,10 @@ impl Reader {
     }
 
     /// Returns the index of a message that arrives, or `None` if the trace does not show where it was sent.
-    fn find(&mut self, number: Option<u64>, ends: (NodeName, NodeName), content: (&str, &str)) -> Option<usize> {
+    fn find(&mut self, number: Option<u64>, ends: (NodeName, NodeName), kind: &str, body: &str) -> Option<usize> {
         match number {
             Some(number) => self.indices.get(&number).copied(),
-            None => self.unnumbered.find_arriving(&self.diagram.messages, ends, content),
+            None => self.unnumbered.find_arriving(&self.diagram.messages, ends, kind, body),
         }
     }
 
@@ -538,7 +546,7 @@ impl Reader {
         let mark = if line.kind == "let_through" { "let through" } else { line.kind };
         let index = match line.message {
             Some(number) => self.indices.get(&number).copied(),
-            None => self.unnumbered.find_affected(&self.diagram.messages, ends, (kind, mark), moment.at),
+            None => self.unnumbered.find_affected(&self.diagram.messages, ends, kind, mark, moment.at),
         };
         let Some(index) = index else { return };
         let message = &mut self.diagram.messages[index];
@@ -568,7 +576,7 @@ impl Reader {
     /// Adds a RST that `reset` has caused. It is an output of no step.
     fn add_reset(&mut self, moment: TimePoint, line: &Line<'_>) {
         if let (Some(ends), Some(kind)) = (ends(line), &line.message_type) {
-            self.send(line.message, new_message(moment, ends, (kind, &reset_body())));
+            self.send(line.message, new_message(moment, ends, kind, &reset_body()));
         }
     }
 
@@ -581,7 +589,7 @@ impl Reader {
         let fields = |name: &str| serde_json::from_str::<Json>(body.get()).map(|body| body[name].as_u64());
         if line.kind == "sent" {
             let packet = shown_body(kind, body.get());
-            self.send(line.message, new_message(moment, (from, to), (kind, packet.as_deref().unwrap_or(body.get()))));
+            self.send(line.message, new_message(moment, (from, to), kind, packet.as_deref().unwrap_or(body.get())));
             // The trace has no operations for clients that the master is itself, so their requests are shown as such.
             if !from.is_server()
                 && from.service().is_none()
@@ -604,7 +612,7 @@ impl Reader {
             }
             return Ok(());
         }
-        let message = self.find(line.message, (from, to), (kind, body.get()));
+        let message = self.find(line.message, (from, to), kind, body.get());
         self.arrive(moment, message);
         let answered = fields("in_reply_to")?;
         if let Some(&(_, operation)) = self.requests.get(&to).filter(|(id, _)| Some(*id) == answered) {
@@ -625,7 +633,8 @@ fn ends(line: &Line<'_>) -> Option<(NodeName, NodeName)> {
     Some((line.from.as_deref()?.parse().ok()?, line.to.as_deref()?.parse().ok()?))
 }
 
-fn new_message(sent: TimePoint, (from, to): (NodeName, NodeName), (kind, body): (&str, &str)) -> DrawnMessage {
+fn new_message(sent: TimePoint, link: (NodeName, NodeName), kind: &str, body: &str) -> DrawnMessage {
+    let (from, to) = link;
     let (kind, body) = (kind.to_owned(), body.to_owned());
     DrawnMessage { from, to, kind, body, sent, step: None, fate: Fate::Open, ended: None, marks: Vec::new() }
 }
@@ -694,7 +703,7 @@ fn parse_body(kind: &str, body: &str) -> serde_json::Result<DrawnRequest> {
 /// Returns an answer as `ok`, as its only value, or as `error 20 (KEY_DOES_NOT_EXIST)`.
 fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
     let content = content_of(body)?;
-    let code = error_code(&Json::Object(content.clone())).filter(|_| kind == "error");
+    let code = if kind == "error" { error_code(&Json::Object(content.clone())) } else { None };
     Ok(match (code, &content.values().collect::<Vec<_>>()[..]) {
         (Some(code), _) => error_in_words(code, content.get("text").and_then(Json::as_str).unwrap_or_default()),
         (None, []) if kind.ends_with("_ok") => "ok".to_owned(),

@@ -54,10 +54,10 @@ fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
     // the rest is as before. If that block is another one, the chain was lost or has a new order, and is read as a
     // whole.
     let known = chain.len().saturating_sub(1);
-    let more = ask(host, (Part::Chain, known), blocks).filter(|more| more.first() == chain.last());
+    let more = ask(host, Part::Chain, known, blocks).filter(|more| more.first() == chain.last());
     let (same, news) = match more {
         Some(more) if !chain.is_empty() => (chain.len(), more[1..].to_vec()),
-        Some(_) | None => (0, ask(host, (Part::Chain, 0), blocks).unwrap_or_default()),
+        Some(_) | None => (0, ask(host, Part::Chain, 0, blocks).unwrap_or_default()),
     };
     if same < chain.len() || !news.is_empty() {
         parts.chain = Some((same, news.clone()));
@@ -66,26 +66,26 @@ fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
     chain.extend(news);
     let decided = chain.len();
     before.chain = Some((0, chain));
-    let mut changed = |part, before: &mut Option<Vec<String>>, read: fn(InspectOk) -> Option<Vec<String>>| {
-        let now = ask(host, part, read)?;
+    let mut changed = |part, from, before: &mut Option<Vec<String>>, read: fn(InspectOk) -> Option<Vec<String>>| {
+        let now = ask(host, part, from, read)?;
         let is_new = before.as_ref().map_or(!now.is_empty(), |before| *before != now);
         *before = Some(now.clone());
         is_new.then_some(now)
     };
     let entries = |answer: InspectOk| answer.log.map(|entries| lines(&entries));
-    parts.log = changed((Part::Log, decided), &mut before.log, entries);
+    parts.log = changed(Part::Log, decided, &mut before.log, entries);
     let requests = |answer: InspectOk| answer.queue.map(|requests| lines(&requests));
-    parts.queue = changed((Part::Queue, 0), &mut before.queue, requests);
+    parts.queue = changed(Part::Queue, 0, &mut before.queue, requests);
     parts
 }
 
 /// Returns the store if it differs from `before`, and updates `before`.
 fn changed_store(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
     let entry = |(key, value): (Value, Value)| format!("{key}:{value}");
-    let store = ask(host, (Part::Store, 0), |answer| answer.store.map(|store| store.into_iter().map(entry).collect()));
+    let store = ask(host, Part::Store, 0, |answer| answer.store.map(|store| store.into_iter().map(entry).collect()));
     let is_new = store.is_some() && store != before.store;
     before.store.clone_from(&store);
-    StateParts { store: store.filter(|_| is_new), ..StateParts::default() }
+    StateParts { store: if is_new { store } else { None }, ..StateParts::default() }
 }
 
 fn lines(records: &[impl ToString]) -> Vec<String> {
@@ -96,7 +96,8 @@ fn lines(records: &[impl ToString]) -> Vec<String> {
 /// answer in pieces.
 fn ask(
     host: &mut dyn Host,
-    (part, from): (Part, usize),
+    part: Part,
+    from: usize,
     read: impl Fn(InspectOk) -> Option<Vec<String>>,
 ) -> Option<Vec<String>> {
     let mut all = Vec::new();

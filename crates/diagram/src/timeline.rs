@@ -534,7 +534,9 @@ mod tests {
     /// Returns a timeline with one success in each of these milliseconds, which took 2 ms.
     fn steady(milliseconds: impl Iterator<Item = u64>) -> Timeline {
         let mut timeline = Timeline::default();
-        milliseconds.for_each(|at| timeline.add_operation(at_ms(at), Span(2000), TimedOutcome::Succeeded));
+        for at in milliseconds {
+            timeline.add_operation(at_ms(at), Span(2000), TimedOutcome::Succeeded);
+        }
         timeline
     }
 
@@ -575,7 +577,9 @@ mod tests {
     #[test]
     fn percentiles_are_close_and_the_maximum_is_exact() {
         let mut bucket = Bucket::default();
-        (1..=10_000).for_each(|latency| bucket.add(Span(latency), TimedOutcome::Failed));
+        for latency in 1..=10_000 {
+            bucket.add(Span(latency), TimedOutcome::Failed);
+        }
         assert!((4850..=5000).contains(&bucket.percentile(50).unwrap().0));
         assert!((9600..=9900).contains(&bucket.percentile(99).unwrap().0));
         assert_eq!(bucket.percentile(100), Some(Span(10_000)));

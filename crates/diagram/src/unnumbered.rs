@@ -44,7 +44,8 @@ impl UnnumberedMessages {
         &mut self,
         messages: &[DrawnMessage],
         ends: (NodeName, NodeName),
-        (kind, body): (&str, &str),
+        kind: &str,
+        body: &str,
     ) -> Option<usize> {
         self.find(messages, |message| {
             (message.from, message.to) == ends && message.kind == kind && message.body == body
@@ -56,7 +57,8 @@ impl UnnumberedMessages {
         &mut self,
         messages: &[DrawnMessage],
         ends: (NodeName, NodeName),
-        (kind, mark): (&str, &str),
+        kind: &str,
+        mark: &str,
         now: Time,
     ) -> Option<usize> {
         let is_meant = |message: &DrawnMessage| {

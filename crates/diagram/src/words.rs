@@ -43,7 +43,11 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
     fn add(words: &mut Vec<String>, value: &Json) {
         match value {
             Json::Null => {}
-            Json::Array(items) => items.iter().for_each(|item| add(words, item)),
+            Json::Array(items) => {
+                for item in items {
+                    add(words, item);
+                }
+            }
             Json::Object(fields) => {
                 let fields = fields.iter().filter(|(name, _)| !BOOKKEEPING.contains(&name.as_str()));
                 for (name, value) in fields {

@@ -99,14 +99,16 @@ impl CaseRunner<'_> {
     /// Adds what the records say about a case that did not pass, and keeps those that explain something.
     fn add_evidence(&self, outcome: &mut CaseOutcome, position: usize, records: &CaseRecords) {
         let (first, differing) = (records.first.path(), records.differing.as_ref().map(TemporaryDirectory::path));
-        let record = differing.filter(|_| records.is_about_repeated).unwrap_or(first);
+        let record = if records.is_about_repeated { differing.unwrap_or(first) } else { first };
         if outcome.status.needs_evidence() {
-            outcome.evidence.page =
-                self.pages.map(|pages| pages.draw(self.starter, (position, &outcome.case), (record, outcome)));
+            outcome.evidence.page = self.pages.map(|pages| pages.draw(self.starter, position, record, outcome));
             outcome.evidence.add_logs(record, &outcome.stderr);
         }
         // An interruption may have come during the drawing, and then no report would name a kept record.
-        let Some(kept) = self.kept.filter(|_| !self.starter.processes.is_shutting_down()) else { return };
+        if self.starter.processes.is_shutting_down() {
+            return;
+        }
+        let Some(kept) = self.kept else { return };
         match differing {
             Some(differing) => outcome.evidence.keep_both([first, differing], record, kept),
             None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept),
@@ -254,7 +256,9 @@ impl CaseRunner<'_> {
     fn run_once(&self, outcome: &mut CaseOutcome, revision: Revision) -> Result<RunResult, SystemError> {
         let run = self.starter.run(&outcome.case, revision, self.temporary)?;
         outcome.wall += run.wall_time;
-        saved_files(run.record.path()).lines().for_each(|warning| outcome.add_notice(warning));
+        for warning in saved_files(run.record.path()).lines() {
+            outcome.add_notice(warning);
+        }
         Ok(run)
     }
 

@@ -23,8 +23,10 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
     }
     let told = cause_from_run(outcome).map(|cause| cause.text);
     let cause = told.or_else(|| outcome.findings.iter().map(cause_of_finding).next())?;
-    let divergence = outcome.evidence.divergence.as_ref().filter(|_| outcome.status == CaseStatus::NotDeterministic);
-    Some(divergence.map_or_else(|| cause.clone(), |divergence| format!("{cause}; {}", divergence.summary)))
+    match (&outcome.evidence.divergence, outcome.status) {
+        (Some(divergence), CaseStatus::NotDeterministic) => Some(format!("{cause}; {}", divergence.summary)),
+        _ => Some(cause),
+    }
 }
 
 /// Returns why a case did not pass, in several lines, the cause first. If the run itself names the cause, the
@@ -95,8 +97,7 @@ struct RunCause {
 }
 
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
-/// A script that was not
-/// executed has a mistake, which only standard error contains.
+/// A script that was not executed has a mistake, which only standard error contains.
 fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
     let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, gaps, .. }) = run else {
         let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;
@@ -126,7 +127,7 @@ fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
     cause.lines[0].insert_str(0, "failed: ");
     let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
     let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
-    if let Some(problem) = finding.evidence.first().filter(|_| lacks_cause) {
+    if lacks_cause && let Some(problem) = finding.evidence.first() {
         let summary = finding.summary.as_deref().unwrap_or(problem.trim().trim_end_matches(':'));
         cause.text = format!("{}: {summary}", cause.text.trim_end_matches(':'));
         cause.lines.push(format!("  {problem}"));
@@ -142,10 +143,10 @@ fn cause_in_words(label: &str, reason: &str, stop: Option<StopReason>) -> RunCau
     let log: Vec<_> = reason.lines().filter(|line| line.starts_with(OF_LOG)).collect();
     let texts: Vec<_> = log.iter().map(|line| line[OF_LOG.len()..].trim()).collect();
     // Without a line that names an error, the last line of the log of a node that died is the best one.
-    let last =
-        || log.len().checked_sub(1).filter(|_| stop.is_some_and(StopReason::is_death)).map(|last| last..last + 1);
-    let Some(named) = last_error(&texts).or_else(last) else {
-        return RunCause { text: said.clone(), lines: vec![said] };
+    let named = match last_error(&texts) {
+        Some(lines) => lines,
+        None if stop.is_some_and(StopReason::is_death) && !log.is_empty() => log.len() - 1..log.len(),
+        None => return RunCause { text: said.clone(), lines: vec![said] },
     };
     let text = format!("{} ({first})", texts[named.clone()].join(" "));
     let lines = log[named].iter().map(|line| (*line).to_owned());

@@ -53,9 +53,10 @@ pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<FindingKind>
         Err(fault) => return Some(FindingKind::Fault(fault)),
     };
     let header = Header::of(&text);
-    let difference = match header.has_holes {
-        true => holes::compare(&text, found),
-        false => Ok(TextDiff::between(&text, &header.before(found))),
+    let difference = if header.has_holes {
+        holes::compare(&text, found)
+    } else {
+        Ok(TextDiff::between(&text, &header.before(found)))
     };
     let fault = header.fault(&text);
     match difference {

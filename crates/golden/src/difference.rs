@@ -261,7 +261,9 @@ pub(super) fn align<Golden, Found: PartialEq<Golden>>(golden: &[Golden], found: 
     let mut hook = Replace::new(Capture::new());
     let result = myers::diff(&mut hook, golden, start..golden_compared, found, start..found_compared);
     result.expect("to keep steps does not fail");
-    hook.into_inner().into_ops().into_iter().for_each(|step| extend(&mut steps, step));
+    for step in hook.into_inner().into_ops() {
+        extend(&mut steps, step);
+    }
     steps.extend((golden_compared..golden_end).map(AlignmentStep::Golden));
     steps.extend((found_compared..found_end).map(AlignmentStep::Found));
     steps.extend((0..end).map(|at| AlignmentStep::Both { golden: golden_end + at, found: found_end + at }));

@@ -116,10 +116,7 @@ fn lock(folder: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
 
 /// Fails if the runner is interrupted. An interrupted runner must not write.
 fn check_not_interrupted(processes: &ChildProcesses) -> io::Result<()> {
-    match processes.is_shutting_down() {
-        true => Err(interrupted()),
-        false => Ok(()),
-    }
+    if processes.is_shutting_down() { Err(interrupted()) } else { Ok(()) }
 }
 
 /// The error of an interrupted runner, which writes nothing.

@@ -83,8 +83,11 @@ impl<'a> Header<'a> {
     /// line.
     pub(super) fn slip(&self, golden: &str) -> Option<(usize, &'static str)> {
         let line = golden[self.text.len()..].lines().next()?.trim();
+        if !line.starts_with('#') {
+            return None;
+        }
         let marks = GoldenKind::ALL.into_iter().map(GoldenKind::mark).filter(|mark| !mark.is_empty());
-        let meant = nearest(line, marks.chain([WITH_HOLES])).filter(|_| line.starts_with('#'))?;
+        let meant = nearest(line, marks.chain([WITH_HOLES]))?;
         Some((self.text.lines().count() + 1, meant))
     }
 

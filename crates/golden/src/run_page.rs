@@ -12,7 +12,6 @@ use std::sync::{Mutex, PoisonError};
 use splitbrain_core::base::{Verdict, beginning};
 use splitbrain_host::children::end_in_words;
 
-use crate::case::Case;
 use crate::cause::cause;
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::outcome::CaseOutcome;
@@ -33,12 +32,8 @@ impl PageDrawer {
     ///
     /// Cases finish in any order, so a few more than [`MAX_PAGES`] may be drawn. The first ones always are, and the
     /// report drops the others.
-    pub(super) fn draw(
-        &self,
-        starter: &RunStarter,
-        (position, case): (usize, &Case),
-        (record, outcome): (&Path, &CaseOutcome),
-    ) -> RunPage {
+    pub(super) fn draw(&self, starter: &RunStarter, position: usize, record: &Path, outcome: &CaseOutcome) -> RunPage {
+        let case = &outcome.case;
         if self.add(position) >= MAX_PAGES {
             return Err(MissingPage::TooMany);
         }
@@ -74,11 +69,12 @@ fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<Str
     let verdict = end.code().and_then(Verdict::of_exit_code);
     // After these ends the file may be incomplete.
     let was_cut_short = matches!(verdict, None | Some(Verdict::Environment | Verdict::Interrupted));
-    page.ok().filter(|_| !was_cut_short).ok_or_else(|| {
-        let stderr = stderr.text();
-        let error = stderr.lines().find_map(|line| line.strip_prefix("error: "));
-        format!("{}{}", end_in_words(end), error.map(|error| format!(": {error}")).unwrap_or_default())
-    })
+    if !was_cut_short && let Ok(page) = page {
+        return Ok(page);
+    }
+    let stderr = stderr.text();
+    let error = stderr.lines().find_map(|line| line.strip_prefix("error: "));
+    Err(end_in_words(end) + &error.map(|error| format!(": {error}")).unwrap_or_default())
 }
 
 /// Returns the virtual time of a line of a transcript, in seconds. `line` counts from 1. An answer or an effect has the

@@ -107,7 +107,9 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     }))?;
     let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
     let kept = KeptRecords::of_user()?;
-    kept.iter().for_each(KeptRecords::make_room);
+    if let Some(kept) = &kept {
+        kept.make_room();
+    }
     let start = now();
     reports.begin(&found.cases)?;
     let starter = RunStarter {

@@ -142,7 +142,9 @@ fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError
         .clone();
     let mut runs = script.statements.iter_mut().filter(|statement| statement.action.node_spec().is_some()).peekable();
     let first_line = if runs.peek().is_none() { line } else { String::new() };
-    runs.for_each(|run| run.arguments[0].clone_from(&command));
+    for run in runs {
+        run.arguments[0].clone_from(&command);
+    }
     Ok(first_line + &script.canonical())
 }
 

@@ -369,7 +369,7 @@ impl JobStarter {
 /// Returns the error for a test of the sandbox that the host has kept from running.
 fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
     let temporary = env::temp_dir();
-    if let Some(source) = full_file_system(&temporary).filter(|_| !is_refusal) {
+    if !is_refusal && let Some(source) = full_file_system(&temporary) {
         return SystemError {
             attempt: format!("write to the temporary directory {} (TMPDIR)", temporary.display()),
             source,

@@ -135,7 +135,7 @@ impl Job {
         match &self.task {
             Task::Build { command, built, log } => {
                 rules.limits = BUILD_LIMITS;
-                let grade = build(&Boxes::new(rules, submission, folder), command, (built, log));
+                let grade = build(&Boxes::new(rules, submission, folder), command, built, log);
                 grade
                     .map(|grade| Some(grade.into()))
                     .map_err(SystemError::while_trying(|| "build the submission".to_owned()))
@@ -176,7 +176,7 @@ fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits
     }
 }
 
-fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io::Result<RunGrade> {
+fn build(boxes: &Boxes, command: &str, built: &Path, saved_log: &Path) -> io::Result<RunGrade> {
     let (sandbox, folder) = (Sandbox { may_link: true, ..boxes.sandbox("build")? }, boxes.folder.join("build"));
     let log = File::options().create(true).append(true).open(folder.join("log"))?;
     // The guard ends all processes of the build even if this job is killed. In a group of its own, it is not killed too.
@@ -189,7 +189,9 @@ fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io
     let config = GuardConfig { master_thread: job.cast_signed(), guarded: Guarded::Build, mounts: None };
     send_configs(&mut guard, &encode_config(&config));
     let (end, log) = (guard.wait()?, beginning_of(&folder.join("log")));
-    if let Some(full) = (!end.success()).then(|| full_file_system(&boxes.folder)).flatten() {
+    if !end.success()
+        && let Some(full) = full_file_system(&boxes.folder)
+    {
         return Err(full);
     }
     let grade = match boxes.first_violation() {
@@ -289,7 +291,7 @@ impl<'j> GradedRun<'j> {
             outcome.note_golden_file();
         }
         let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, exited, trace };
-        Ok(Some(run).filter(|_| !interruption.happened()))
+        Ok(if interruption.happened() { None } else { Some(run) })
     }
 
     fn grade(&self) -> Result<RunGrade, SystemError> {

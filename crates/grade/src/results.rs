@@ -102,7 +102,9 @@ impl ResultFolder {
             let below = Path::new(submission).join(script);
             let runs = names_in(&self.path.join(SAVED).join(&below)).into_iter();
             let runs = runs.map(|file| below.join(file).with_extension(""));
-            runs.filter(|run| !current.contains(run)).for_each(|run| self.forget(&run));
+            for run in runs.filter(|run| !current.contains(run)) {
+                self.forget(&run);
+            }
         }
     }
 

@@ -85,7 +85,9 @@ impl ChildProcesses {
     pub fn shut_down(&self, stage: ShutdownStage) {
         let mut running = self.lock();
         running.stage = stage;
-        running.alive.iter().for_each(|&process| stage.apply(process));
+        for &process in &running.alive {
+            stage.apply(process);
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, RunningProcesses> {

@@ -24,7 +24,9 @@ pub fn reset_umask() {
 pub fn create_dir_all(path: &Path) -> io::Result<()> {
     let missing: Vec<_> = path.ancestors().take_while(|directory| !directory.exists()).collect();
     fs::create_dir_all(path)?;
-    missing.into_iter().for_each(reset_directory);
+    for directory in missing {
+        reset_directory(directory);
+    }
     Ok(())
 }
 

@@ -85,7 +85,7 @@ struct Exception {
 
 /// Removes the bar that Python draws before the lines of an exception group.
 fn without_margin(line: &str) -> &str {
-    line.trim_start().strip_prefix("| ").filter(|_| is_indented(line)).unwrap_or(line)
+    if is_indented(line) { line.trim_start().strip_prefix("| ").unwrap_or(line) } else { line }
 }
 
 fn is_indented(line: &str) -> bool {
@@ -159,7 +159,7 @@ fn go_frame<'a>(stack: &[&'a str]) -> Option<(String, &'a str)> {
         // Go may be installed anywhere, but its own packages are always in `src`, under their import paths.
         let package = function.split('.').next()?;
         let is_standard = package != "main" && path.contains(&format!("/src/{package}/"));
-        Some((place_with_colons(path).filter(|_| !is_standard)?, function))
+        if is_standard { None } else { Some((place_with_colons(path)?, function)) }
     })
 }
 
@@ -175,7 +175,10 @@ fn rust(report: &[&str]) -> Option<Exception> {
 }
 
 fn ruby(report: &[&str]) -> Option<Exception> {
-    let (path, rest) = report[0].split_once(":in ").filter(|_| !is_indented(report[0]))?;
+    if is_indented(report[0]) {
+        return None;
+    }
+    let (path, rest) = report[0].split_once(":in ")?;
     let (message, name) = rest.split_once("': ")?.1.strip_suffix(')')?.rsplit_once(" (")?;
     exception_name(name)?;
     let callers = report[1..].iter().filter_map(|line| Some(line.strip_prefix("\tfrom ")?.split_once(":in ")?.0));
@@ -195,7 +198,7 @@ fn java_or_javascript(before: &[&str], frames: &[&str]) -> Option<Exception> {
 }
 
 fn frame_after_at(line: &str) -> Option<&str> {
-    line.trim_start().strip_prefix("at ").filter(|_| is_indented(line))
+    if is_indented(line) { line.trim_start().strip_prefix("at ") } else { None }
 }
 
 /// Returns `line` from the name of an exception on, without the package of that name.
@@ -217,7 +220,7 @@ fn place_of_frame(frame: &str) -> Option<String> {
     let Some((function, place)) = frame.strip_suffix(')').and_then(|frame| frame.rsplit_once('(')) else {
         return place_with_colons(frame.trim_start_matches("async "));
     };
-    place_with_colons(place).filter(|_| !JVM_PACKAGES.iter().any(|package| function.starts_with(package)))
+    if JVM_PACKAGES.iter().any(|package| function.starts_with(package)) { None } else { place_with_colons(place) }
 }
 
 #[cfg(test)]

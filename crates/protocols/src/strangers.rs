@@ -137,10 +137,14 @@ fn parts<'j>(json: &'j mut Json, found: &mut Vec<&'j mut Json>) {
     // Lists of objects are searched if their length is even, and altered as a whole otherwise, so that both happen.
     let is_looked_into = json.as_array().is_some_and(|items| items.len() % 2 == 0 && items.iter().any(Json::is_object));
     if is_looked_into {
-        json.as_array_mut().unwrap().iter_mut().for_each(|item| parts(item, found));
+        for item in json.as_array_mut().unwrap().iter_mut() {
+            parts(item, found);
+        }
     } else if json.is_object() {
         let fields = json.as_object_mut().unwrap().iter_mut();
-        fields.filter(|(name, _)| *name != "type").for_each(|(_, field)| parts(field, found));
+        for (_, field) in fields.filter(|(name, _)| *name != "type") {
+            parts(field, found);
+        }
     } else if json.is_number() || json.is_boolean() || json.is_array() {
         found.push(json);
     }

@@ -106,7 +106,8 @@ pub async fn run_here(
 /// Runs a client as [`run_here`] does, and tells `watcher` what the client notices about the servers.
 pub async fn run_watched(
     options: NodeOptions,
-    (remarks, watcher): (RemarkPrinter, ServerWatcher),
+    remarks: RemarkPrinter,
+    watcher: ServerWatcher,
     commands: mpsc::Receiver<ClientCommand>,
 ) -> Result<Verdict, FatalError> {
     Client { watcher, ..Client::begin(options, remarks)? }.run(commands).await
@@ -213,7 +214,7 @@ impl Client {
         let (inbox, clock) = (Rc::clone(&self.peers.inbox), self.clock);
         loop {
             let timer = self.engine.as_ref().and_then(Engine::next_timer);
-            let expected = Some(self.expected_until).filter(|_| !self.expected.is_empty());
+            let expected = if self.expected.is_empty() { None } else { Some(self.expected_until) };
             let next = [
                 timer,
                 self.peers.next_departure(),
@@ -395,7 +396,8 @@ impl Client {
         let first = match consistency {
             Consistency::Consensus => chosen.or(leader).or(before),
             // Under gossip only the server that got an operation can answer it, so the client stays with it until then.
-            Consistency::Eventual => before.filter(|_| is_busy).or(chosen).or(before),
+            Consistency::Eventual if is_busy => before.or(chosen),
+            Consistency::Eventual => chosen.or(before),
         };
         let first = first.or_else(|| self.statuses.keys().next().copied());
         let Some(first) = first.filter(|first| self.attached != Some(*first)) else { return Ok(()) };
@@ -425,7 +427,7 @@ impl Client {
             Consistency::Consensus => usize::MAX,
             Consistency::Eventual => usize::from(!self.is_busy()),
         };
-        let Some(engine) = self.engine.as_mut().filter(|_| self.attached.is_some()) else { return Ok(()) };
+        let (Some(engine), Some(_)) = (&mut self.engine, self.attached) else { return Ok(()) };
         for (&msg_id, invocation) in self.invocations.range(self.last_begun + 1..).take(room) {
             let operation = invocation.operation.clone();
             let invoke = Control::Invoke(Invoke { msg_id, limit: bounds::OPERATION_LIMIT, operation });
@@ -501,9 +503,10 @@ impl Client {
             _ if !status.is_founded => {
                 let is_missing = |server: &NodeName| !self.statuses.contains_key(server);
                 let missing: Vec<_> = cluster.servers().filter(is_missing).collect();
-                match missing.is_empty() {
-                    true => "the cluster is not bootstrapped yet".to_owned(),
-                    false => format!("the cluster is not bootstrapped yet; waiting for {}", servers_in_words(&missing)),
+                if missing.is_empty() {
+                    "the cluster is not bootstrapped yet".to_owned()
+                } else {
+                    format!("the cluster is not bootstrapped yet; waiting for {}", servers_in_words(&missing))
                 }
             }
             (Consistency::Eventual, _) => format!("{name} has not responded"),

@@ -301,7 +301,7 @@ impl Peers {
     /// Returns the time of the next check for silent connections.
     #[must_use]
     pub fn next_look(&self) -> Option<Time> {
-        Some(self.next_look).filter(|_| !self.admitted.is_empty())
+        if self.admitted.is_empty() { None } else { Some(self.next_look) }
     }
 
     /// Prints a remark, unless it was already printed.
@@ -381,7 +381,7 @@ impl Peers {
         if self.is_cut(to) {
             return;
         }
-        self.show(now, (self.own.node, to), payload);
+        self.show(now, self.own.node, to, payload);
         if self.delay == Span(0) && !self.has_room(to) {
             // Encoding takes time and memory, and a client that does not read its answers may have asked for gigabytes.
             return;
@@ -406,7 +406,7 @@ impl Peers {
     pub fn receive(&self, now: Time, from: NodeName, payload: &Payload) -> bool {
         let gets_through = !self.is_cut(from);
         if gets_through {
-            self.show(now, (from, self.own.node), payload);
+            self.show(now, from, self.own.node, payload);
         }
         gets_through
     }
@@ -465,7 +465,7 @@ impl Peers {
     }
 
     /// Prints a message if `--debug` asks for it: `12.034567 s1 -> s2 accept {"ballot":…}`.
-    fn show(&self, now: Time, (from, to): (NodeName, NodeName), payload: &Payload) {
+    fn show(&self, now: Time, from: NodeName, to: NodeName, payload: &Payload) {
         let kind = payload.kind();
         match self.shown_messages {
             ShownMessages::None => return,

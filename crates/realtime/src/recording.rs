@@ -106,7 +106,9 @@ impl AnyMachine for RecordedMachine {
             self.recorder.write(self.lines.flushed(&drained));
         }
         // The outputs were taken out to record them. Put them back for the caller.
-        drained.into_iter().for_each(|output| outputs.put(output));
+        for output in drained {
+            outputs.put(output);
+        }
     }
 
     fn decode_peer(&self, bytes: &[u8]) -> Result<Payload, DecodeError> {

@@ -219,7 +219,9 @@ mod tests {
         let mut file = RecordFile::create(&path, 0).unwrap();
         for (kind, count) in [("undone", 300), ("finding", 100), ("io", 3_000)] {
             let line = format!("{{\"event\":1,\"kind\":\"{kind}\"{}}}\n", " ".repeat(1_000));
-            (0..count).for_each(|_| file.write_all(line.as_bytes()).unwrap());
+            for _ in 0..count {
+                file.write_all(line.as_bytes()).unwrap();
+            }
         }
         assert!(!file.finish().unwrap());
         let text = fs::read_to_string(&path).unwrap();

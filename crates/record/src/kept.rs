@@ -197,7 +197,9 @@ impl KeptRecords {
     fn entries(&self) -> Vec<Entry> {
         let entry = |found: fs::DirEntry| {
             let (path, metadata) = (found.path(), found.metadata().ok()?);
-            metadata.is_dir().then_some(())?;
+            if !metadata.is_dir() {
+                return None;
+            }
             Some(Entry { bytes: size_of(&path), path, kept: file_time(&metadata) })
         };
         fs::read_dir(&self.folder).into_iter().flatten().flatten().filter_map(entry).collect()
@@ -328,7 +330,11 @@ mod tests {
         std::thread::scope(|scope| {
             for master in 0..8 {
                 let (records, running) = (&records, temporary.path().join(master.to_string()));
-                scope.spawn(move || (0..10).for_each(|_| drop(keep(records, &running, 1).unwrap())));
+                scope.spawn(move || {
+                    for _ in 0..10 {
+                        keep(records, &running, 1).unwrap();
+                    }
+                });
             }
         });
         keep(&records, temporary.path(), 1).unwrap();

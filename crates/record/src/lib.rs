@@ -83,7 +83,9 @@ impl RunRecord {
         };
         let is_temporary = matches!(place, RecordDestination::Temporary { .. });
         let kept = if is_temporary { KeptRecords::of_user()? } else { None };
-        kept.iter().for_each(KeptRecords::make_room);
+        if let Some(kept) = &kept {
+            kept.make_room();
+        }
         let (folder, temporary) = folder::prepare(place)?;
         folder::make(&folder.join(folder::NODES))?;
         fixed_modes::reset_directory(&folder.join(folder::NODES));

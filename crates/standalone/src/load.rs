@@ -201,7 +201,8 @@ impl LoadRun {
     async fn client(self: Rc<Self>, client: NodeName) -> Result<(), FatalError> {
         let options = NodeOptions { node: client, ..self.load.options.clone() };
         let (handle, commands) = ClientHandle::new();
-        let mut session = spawn_local(run_watched(options, self.listeners(client), commands));
+        let (remarks, watcher) = self.listeners(client);
+        let mut session = spawn_local(run_watched(options, remarks, watcher, commands));
         tokio::select! {
             biased;
             result = &mut session => result.expect("a client does not panic").map(|_| ()),

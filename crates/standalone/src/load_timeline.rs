@@ -31,7 +31,9 @@ impl LoadTimeline {
                 self.absent.entry(server).or_insert(at);
             }
             ServerNotice::Connected(server) => {
-                if let Some(since) = self.absent.remove(&server).filter(|_| at > Time(0)) {
+                if let Some(since) = self.absent.remove(&server)
+                    && at > Time(0)
+                {
                     self.add_absence(server, since, at);
                 }
             }
@@ -54,8 +56,12 @@ impl LoadTimeline {
         if let Some(leader) = self.first_leader {
             ended.add_leader(leader, Time(0));
         }
-        self.absent.iter().for_each(|(server, since)| ended.add_absence(*server, *since, end));
-        (0..unanswered).for_each(|_| ended.add_operation(end, Span(0), TimedOutcome::Unknown));
+        for (server, since) in &self.absent {
+            ended.add_absence(*server, *since, end);
+        }
+        for _ in 0..unanswered {
+            ended.add_operation(end, Span(0), TimedOutcome::Unknown);
+        }
         ended.timeline
     }
 

@@ -51,9 +51,12 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         let path = history_in(path);
         let name = path.display();
         let limit = arguments.limits.limit(&interruption)?;
-        let checking = interruption.begin_wait(|| match path.is_file() {
-            true => format!("the check of {name}"),
-            false => format!("the history {name} to be read and checked"),
+        let checking = interruption.begin_wait(|| {
+            if path.is_file() {
+                format!("the check of {name}")
+            } else {
+                format!("the history {name} to be read and checked")
+            }
         });
         let judged = process.next(&interruption)?;
         // The time limit is for one history. The next one gets a limit of its own.
@@ -124,9 +127,10 @@ fn read(path: &Path) -> Result<String, String> {
         return Err(format!("no history file in this directory; expected one of {}", HISTORIES.join(", ")));
     }
     let mut bytes = Vec::new();
-    let result = match is_standard_input(Some(path)) {
-        true => io::stdin().read_to_end(&mut bytes),
-        false => File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)),
+    let result = if is_standard_input(Some(path)) {
+        io::stdin().read_to_end(&mut bytes)
+    } else {
+        File::open(path).and_then(|mut file| file.read_to_end(&mut bytes))
     };
     match result {
         Ok(_) => Ok(decode(bytes).unwrap_or_else(|bytes| with_latin_1(&bytes))),
@@ -188,7 +192,9 @@ impl<'a> CheckOptions<'a> {
         let mut parts = Vec::new();
         for workload in &mut history.workloads {
             // In a run of ours the keys of a workload are new.
-            if let Some(state) = self.initial.filter(|_| !history.is_own) {
+            if !history.is_own
+                && let Some(state) = self.initial
+            {
                 workload.begin_with(state).map_err(|reason| format!("--initial: {reason}"))?;
             }
             let level = match self.promise {

@@ -132,9 +132,10 @@ fn missing(name: &str) -> Failure {
 
 /// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
 fn folder(path: &Path) -> Failure {
-    let advice = match path.join(TRACE).exists() {
-        true => format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path)),
-        false => format!("name a script in it, or run all its scripts with `{}`", test_command(path)),
+    let advice = if path.join(TRACE).exists() {
+        format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path))
+    } else {
+        format!("name a script in it, or run all its scripts with `{}`", test_command(path))
     };
     Failure::Mistake(format!("error: `{}` is a directory, not a script; {advice}", path.display()))
 }
@@ -227,7 +228,8 @@ pub fn spawner(
     in_process: bool,
     nodes: PathBuf,
     limits: &WallLimits,
-    (time, interruption): (TimeMode, &Interruption),
+    time: TimeMode,
+    interruption: &Interruption,
 ) -> Box<dyn Spawner> {
     if in_process {
         return Box::new(InMemory);

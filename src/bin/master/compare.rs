@@ -76,7 +76,7 @@ fn carry_out_under(
     let interruption = listen()?;
     let mut comparison = Comparison::default();
     for protocol in protocols {
-        let result = carry_out_once(arguments, script, (protocol, &interruption))?;
+        let result = carry_out_once(arguments, script, protocol, &interruption)?;
         comparison.results.push(result);
         if interruption.happened() {
             break;
@@ -89,7 +89,8 @@ fn carry_out_under(
 fn carry_out_once(
     arguments: &CompareArguments,
     script: &Script,
-    (protocol, interruption): (&'static Protocol, &Interruption),
+    protocol: &'static Protocol,
+    interruption: &Interruption,
 ) -> Result<ProtocolResult, SystemError> {
     let nodes =
         TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
@@ -102,7 +103,7 @@ fn carry_out_once(
         form: OutputForm::Plain,
         snapshots: SnapshotOutput::Separate,
         on_finding: OnFinding::Continue,
-        spawner: spawner(arguments.in_process, nodes, &arguments.limits, (TimeMode::Auto, interruption)),
+        spawner: spawner(arguments.in_process, nodes, &arguments.limits, TimeMode::Auto, interruption),
         interruption: interruption.clone(),
         out: Sink::new("nowhere", io::sink()),
         err: Sink::new("memory", said.clone()),

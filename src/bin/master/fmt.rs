@@ -29,7 +29,8 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
         tell(gap.in_script(&script.source_name));
     }
     let text = script::print(&script, arguments.to.unwrap_or(source.notation));
-    match path.filter(|_| arguments.write) {
+    let destination = if arguments.write { path } else { None };
+    match destination {
         Some(path) if text.as_bytes() != bytes => write_whole(path, &text)?,
         Some(_) => {}
         None if arguments.write => {

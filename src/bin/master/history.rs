@@ -37,7 +37,9 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, Failure> {
     let known = || keys.iter().map(|key| key.canonical().to_string()).collect::<Vec<_>>().join(", ");
     let is_chosen = |known: &Value| key.as_ref().is_none_or(|key| *key == known.canonical().to_string());
     let chosen = keys.iter().filter(|key| is_chosen(key)).count();
-    if let Some(key) = key.as_ref().filter(|_| chosen == 0) {
+    if chosen == 0
+        && let Some(key) = key.as_ref()
+    {
         return Err(mistake(format!("no operation uses the key {key}; the keys are {}", known())));
     }
     if *checker == HistoryChecker::Knossos && chosen > 1 {

@@ -49,7 +49,7 @@ fn in_words(verdict: Verdict) -> &'static str {
 fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, Failure> {
     let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
     let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
-    run_written(&arguments.run_arguments(), (&source, script.as_bytes()), &show_logs)
+    run_written(&arguments.run_arguments(), &source, script.as_bytes(),  &show_logs)
 }
 
 /// Prints what the nodes have written to standard error.
@@ -104,7 +104,9 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
     // Maelstrom takes a path here. A script would search PATH for a name without a slash.
     let is_here = !bin.contains('/') && Path::new(bin).is_file();
     let bin = if is_here { format!("./{bin}") } else { bin.clone() };
-    if let Some((program, rest)) = bin.split_once(' ').filter(|_| !Path::new(&bin).exists()) {
+    if !Path::new(&bin).exists()
+        && let Some((program, rest)) = bin.split_once(' ')
+    {
         let hint = format!("put the program's arguments at the end: --bin {program} -- {rest}");
         return Err(Failure::Mistake(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
     }

@@ -176,7 +176,7 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
             return Err(Failure::Mistake(format!("error: {option} cannot be used at the interactive prompt")));
         }
-        return recorded(arguments, mode, (RunSource::Prompt, None), |recording| {
+        return recorded(arguments, mode, RunSource::Prompt, None, |recording| {
             let (verdict, gaps) =
                 prompt(options(arguments, recording), recording.readers()?, recording.record.script())?;
             // The cause of the exit code may have scrolled away.
@@ -188,29 +188,33 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
     }
     let (source, bytes) = read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit)?;
     let is_repeatable = can_be_read_again(arguments.script.as_deref());
-    run_parsed(arguments, mode, (&source, &bytes), RunSource::Script { is_repeatable }, &|_| Ok(()))
+    run_parsed(arguments, mode, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
 
 /// Runs a script that was generated, and is in no file. `look` is called with the folder of the nodes after the run.
 fn run_written(
     arguments: &RunArguments,
-    script: (&Source, &[u8]),
+    source: &Source,
+    bytes: &[u8],
     look: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, Failure> {
-    run_parsed(arguments, Mode::Compare, script, RunSource::Written, look)
+    run_parsed(arguments, Mode::Compare, source, bytes, RunSource::Written, look)
 }
 
 /// Parses a script, checks it against the options, and runs it.
 fn run_parsed(
     arguments: &RunArguments,
     mode: Mode,
-    (source, bytes): (&Source, &[u8]),
+    source: &Source,
+    bytes: &[u8],
     kind: RunSource,
     look: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, Failure> {
     let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
     let own_program = own_program(&script.statements);
-    if let Some(own) = own_program.filter(|_| arguments.in_process) {
+    if arguments.in_process
+        && let Some(own) = own_program
+    {
         return Err(Failure::Mistake(format!(
             "error: {}:{}: `run` starts a separate process, so it cannot be used with --in-process",
             script.source_name, own.place.line
@@ -223,7 +227,7 @@ fn run_parsed(
         }
         other => other,
     };
-    recorded(arguments, mode, (kind, Some(&script)), |recording| {
+    recorded(arguments, mode, kind, Some(&script), |recording| {
         recording.record.script().bytes(bytes)?;
         recording.record.script().flush()?;
         let _limit = arguments.limits.limit(&recording.interruption)?;
@@ -354,7 +358,8 @@ impl Recording {
 fn recorded(
     arguments: &RunArguments,
     mode: Mode,
-    (source, script): (RunSource, Option<&Script>),
+    source: RunSource,
+    script: Option<&Script>,
     run: impl FnOnce(&Recording) -> Result<Verdict, SystemError>,
 ) -> Result<Verdict, Failure> {
     if let Some(parent) = arguments.parent {
@@ -395,7 +400,9 @@ fn recorded(
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));
-    recording.connections.iter().for_each(tell);
+    if let Some(connections) = &recording.connections {
+        tell(connections);
+    }
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
@@ -443,7 +450,7 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if arguments.snapshots.is_some() { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
-        spawner: spawner(arguments.in_process, nodes, &arguments.limits, (arguments.time, &interruption)),
+        spawner: spawner(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
         interruption,
         out: recording.out.clone(),
         err: Sink::new("standard error", standard_error()).on_terminal(io::stderr().is_terminal()),

@@ -54,9 +54,8 @@ fn is_foreign(path: &Path) -> bool {
 
 /// Replaces the characters outside ASCII with escapes, because groff does not read UTF-8 by default.
 fn in_ascii(roff: &str) -> String {
-    let escape = |character: char| match character.is_ascii() {
-        true => character.to_string(),
-        false => format!("\\[u{:04X}]", u32::from(character)),
+    let escape = |character: char| {
+        if character.is_ascii() { character.to_string() } else { format!("\\[u{:04X}]", u32::from(character)) }
     };
     roff.chars().map(escape).collect()
 }
@@ -76,7 +75,9 @@ fn pages() -> Vec<(String, String)> {
 fn add_pages(command: &Command, pages: &mut Vec<(String, String)>) {
     let name = command.get_display_name().unwrap_or(command.get_name());
     pages.push((name.to_owned(), options_page(name, command)));
-    command.get_subcommands().filter(|one| !one.is_hide_set()).for_each(|one| add_pages(one, pages));
+    for one in command.get_subcommands().filter(|one| !one.is_hide_set()) {
+        add_pages(one, pages);
+    }
 }
 
 /// Returns the page of a program or subcommand.
@@ -95,7 +96,9 @@ fn commands_page() -> String {
     let mut body = Roff::new();
     for (title, text) in reference_sections(TEXT_WIDTH) {
         body.control("SH", []).text([roman(title)]).control("nf", []);
-        text.lines().for_each(|line| _ = body.text([roman(line)]));
+        for line in text.lines() {
+            body.text([roman(line)]);
+        }
         body.control("fi", []);
     }
     add_see_also(&mut body, COMMANDS_PAGE);

@@ -34,7 +34,9 @@ impl PictureWatch {
     /// Tries the beginnings of a saved trace.
     pub fn read(&self, trace: &Path) {
         let length = trace.metadata().map_or(0, |found| found.len());
-        BEGINNINGS.into_iter().filter(|bytes| *bytes < length).for_each(|bytes| self.try_beginning(trace, bytes));
+        for bytes in BEGINNINGS.into_iter().filter(|bytes| *bytes < length) {
+            self.try_beginning(trace, bytes);
+        }
     }
 
     /// Returns a stream to the file of a trace. It fails once the picture is too high, which ends the run.

@@ -28,14 +28,17 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
             .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
         let folder = nodes.path().join("nodes");
-        let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));
+        let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, time, &interruption);
         Ok::<_, Failure>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
     };
     // A pipe can be read only once.
     let may_retry = path.is_file();
-    let replay = |time| match may_retry {
-        true => cluster::under_matching_revision(|assumed| attempt(time, assumed), |result| result.as_ref().err()),
-        false => attempt(time, Revision::First),
+    let replay = |time| {
+        if may_retry {
+            cluster::under_matching_revision(|assumed| attempt(time, assumed), |result| result.as_ref().err())
+        } else {
+            attempt(time, Revision::First)
+        }
     };
     let mut result = replay(TimeMode::Auto)?;
     if may_retry && matches!(result, Err(ReplayStop::Difference(_))) {

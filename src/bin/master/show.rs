@@ -74,7 +74,7 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     }
     let paint: &dyn Fn(Tone, &str) -> String = if has_colours(&io::stdout()) { &painted } else { &plain };
     match drawn.as_mut_slice() {
-        [run] => show_one(run, arguments, paint, (folder.path(), &interruption)),
+        [run] => show_one(run, arguments, paint, folder.path(), &interruption),
         [one, other] => {
             let view = view(arguments, &[&one.diagram, &other.diagram])?;
             let runs = [(&one.diagram, &*one.name), (&other.diagram, &*other.name)];
@@ -92,7 +92,8 @@ fn show_one(
     run: &mut DrawnRun,
     arguments: &ShowArguments,
     paint: &dyn Fn(Tone, &str) -> String,
-    (folder, interruption): (&Path, &Interruption),
+    folder: &Path,
+    interruption: &Interruption,
 ) -> Result<Verdict, Failure> {
     let DrawnRun { name, trace, diagram, verdict, errors } = run;
     let view = view(arguments, &[diagram])?;
@@ -104,7 +105,7 @@ fn show_one(
         // Only the page shows states. To find them, the whole trace has to be replayed.
         // Programs that talk TCP or have a simulated disk have none to show.
         if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
-            add_states(diagram, trace, (arguments, folder), interruption)?;
+            add_states(diagram, trace, arguments, folder, interruption)?;
         }
         write(file, &page(diagram, name, &view))?;
     }
@@ -112,7 +113,7 @@ fn show_one(
         let length = if io::stdout().is_terminal() { DiagramLength::Screens } else { DiagramLength::Whole };
         let text =
             if arguments.logs { log_as_text(diagram, &view, paint) } else { columns(diagram, &view, length, paint) };
-        print_for_reader(with_verdict((text, arguments.logs), diagram, &view, paint) + errors)?;
+        print_for_reader(with_verdict(text, arguments.logs, diagram, &view, paint) + errors)?;
     }
     Ok(*verdict)
 }
@@ -128,7 +129,8 @@ fn too_high(height: impl std::fmt::Display) -> Failure {
 /// Adds the verdict of a failed run to its text, where the reader looks first: at the end on a terminal, and at the
 /// beginning in a pager or a file.
 fn with_verdict(
-    (body, is_log): (String, bool),
+    body: String,
+    is_log: bool,
     diagram: &Diagram,
     view: &View,
     paint: &dyn Fn(Tone, &str) -> String,
@@ -205,14 +207,15 @@ fn draw(
             ));
         }
         Some(trace) => {
-            watch.iter().for_each(|watch| watch.read(&trace));
+            if let Some(watch) = &watch {
+                watch.read(&trace);
+            }
             (trace, Verdict::Passed, Vec::new())
         }
         None => {
             fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
             let trace = folder.join(TRACE);
-            let (verdict, gaps) =
-                record(run, (arguments, errors.clone(), watch.as_ref()), (&trace, folder), interruption)?;
+            let (verdict, gaps) = record(run, arguments, errors.clone(), watch.as_ref(), &trace, folder, interruption)?;
             (trace, verdict, gaps)
         }
     };
@@ -233,7 +236,10 @@ fn draw(
     let name = arguments.title.clone().unwrap_or(name);
     diagram.failed_test.clone_from(&arguments.failed_test);
     // The diagram has warnings and findings already, but not all details of a run that could not continue.
-    let errors = errors.filter(|_| verdict > Verdict::Failed).map(|errors| errors.text()).unwrap_or_default();
+    let errors = match errors {
+        Some(errors) if verdict > Verdict::Failed => errors.text(),
+        _ => String::new(),
+    };
     Ok(DrawnRun { name, trace, diagram, verdict, errors })
 }
 
@@ -252,8 +258,11 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
 /// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
 fn record(
     run: &ChosenRun<'_>,
-    (arguments, errors, watch): (&ShowArguments, Option<Memory>, Option<&PictureWatch>),
-    (trace, folder): (&Path, &Path),
+    arguments: &ShowArguments,
+    errors: Option<Memory>,
+    watch: Option<&PictureWatch>,
+    trace: &Path,
+    folder: &Path,
     interruption: &Interruption,
 ) -> Result<(Verdict, Vec<Gap>), Failure> {
     let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
@@ -298,7 +307,7 @@ fn nodes_of(
     folder: PathBuf,
     interruption: &Interruption,
 ) -> Box<dyn Spawner> {
-    let right = spawner(in_process, folder, &arguments.limits, (TimeMode::Auto, interruption));
+    let right = spawner(in_process, folder, &arguments.limits, TimeMode::Auto, interruption);
     match planted_bug(arguments) {
         Some(bug) if in_process => bug.nodes(right),
         Some(_) | None => right,
@@ -313,7 +322,8 @@ fn planted_bug(arguments: &ShowArguments) -> Option<&'static PlantedBug> {
 fn add_states(
     diagram: &mut Diagram,
     trace: &Path,
-    (arguments, folder): (&ShowArguments, &Path),
+    arguments: &ShowArguments,
+    folder: &Path,
     interruption: &Interruption,
 ) -> Result<(), Failure> {
     let in_process = diagram.runs_only_protocols();
@@ -413,7 +423,9 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
         let client = operation.client.to_string();
         [None, Some(1.min(found.len())), Some(0)].map(|place| {
             let mut found = found.clone();
-            place.into_iter().for_each(|place| found.insert(place, client.clone()));
+            if let Some(place) = place {
+                found.insert(place, client.clone());
+            }
             found
         })
     };

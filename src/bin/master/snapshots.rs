@@ -92,7 +92,9 @@ impl FinishedRun<'_> {
             tell(gap.in_script(&name));
             verdict = conclude(verdict, [&gap], self.arguments.warnings);
         }
-        failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
+        for failure in failures.iter() {
+            tell(format_args!("failed: {failure}"));
+        }
         Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })
     }
 
@@ -137,7 +139,7 @@ impl FinishedRun<'_> {
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
-            spawner: spawner(in_process, path, &arguments.limits, (arguments.time, interruption)),
+            spawner: spawner(in_process, path, &arguments.limits, arguments.time, interruption),
             interruption: interruption.clone(),
             out: Sink::new("nowhere", io::sink()),
             err: Sink::new("nowhere", io::sink()),

@@ -96,7 +96,7 @@ pub fn master_in(folder: &Path) -> Command {
     command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
-command.env("PATH", search_path());
+    command.env("PATH", search_path());
     command
 }
 

@@ -165,9 +165,11 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
         "read" | "get" => match call.answer().map(|answer| &answer["value"]) {
             None => return Ok(None),
             Some(Json::Null) => HistoryAction::Read(None),
-            Some(found) => match elements_of(found).filter(|_| model == ModelName::Set) {
-                Some(elements) => HistoryAction::ReadAll(elements.iter().map(text).collect()),
-                None => HistoryAction::Read(Some(text(found))),
+            Some(found) => match elements_of(found) {
+                Some(elements) if model == ModelName::Set => {
+                    HistoryAction::ReadAll(elements.iter().map(text).collect())
+                }
+                _ => HistoryAction::Read(Some(text(found))),
             },
         },
         "write" | "put" => HistoryAction::Write(value()),
@@ -190,7 +192,7 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
             return Err(format!("unknown operation `:{kind}`; expected one of {count}: {}", known.join(", ")));
         }
     };
-    Ok(Some(action).filter(|_| !is_refused))
+    Ok(if is_refused { None } else { Some(action) })
 }
 
 /// Returns the actions that lead to an initial state, which is written as in the history.

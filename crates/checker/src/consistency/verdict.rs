@@ -145,8 +145,10 @@ fn judge_operations(
 
 /// Returns the line for an operation in an order that explains all answers.
 fn line_of_order(operation: &CheckedOperation) -> String {
-    let key = operation.key.as_ref().filter(|_| operation.command.is_none());
-    let key = key.map(|key| format!("key {key}, ")).unwrap_or_default();
+    let key = match (&operation.key, &operation.command) {
+        (Some(key), None) => format!("key {key}, "),
+        _ => String::new(),
+    };
     format!("  {key}{}  {}", operation.begun_text(), operation.in_words(operation.ended.is_some()))
 }
 

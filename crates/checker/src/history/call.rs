@@ -92,7 +92,7 @@ impl CallOutcome {
         let is_get = matches!(operation, Operation::Get { .. });
         match completion {
             Completion::Ok(InvokeOk { value, stamp, .. }) => {
-                Self::Answered(Answer::Operation { found: value.clone().filter(|_| is_get), stamp: *stamp })
+                Self::Answered(Answer::Operation { found: if is_get { value.clone() } else { None }, stamp: *stamp })
             }
             // That a key has no value is the answer to a `get`, and not a failure.
             Completion::Error(error) if is_get && error.code == ErrorCode::KEY_DOES_NOT_EXIST => {
@@ -144,7 +144,7 @@ pub fn error_code(body: &Json) -> Option<ErrorCode> {
 impl Call {
     /// Returns the call of a client that sends this body to a server, without an end.
     #[must_use]
-    pub fn of_message((client, server): (NodeName, NodeName), body: Json, begun: Moment) -> Self {
+    pub fn of_message(client: NodeName, server: NodeName, body: Json, begun: Moment) -> Self {
         Self {
             process: 0,
             client,
@@ -189,7 +189,9 @@ impl Call {
             && self.body().get("key").is_none()
             && let Some(Json::Object(fields)) = self.answer_mut()
         {
-            fields.values_mut().filter_map(Json::as_array_mut).for_each(|list| *list = Vec::new());
+            for list in fields.values_mut().filter_map(Json::as_array_mut) {
+                *list = Vec::new();
+            }
         }
     }
 
@@ -205,7 +207,7 @@ impl Call {
     /// Returns when the call was answered with success, if it was.
     #[must_use]
     pub fn succeeded(&self) -> Option<Moment> {
-        self.ended.filter(|_| matches!(self.outcome, CallOutcome::Answered(_)))
+        if matches!(self.outcome, CallOutcome::Answered(_)) { self.ended } else { None }
     }
 
     /// Returns whether this is a compare-and-set that was refused because the key held another value, or none. Like a
@@ -219,7 +221,7 @@ impl Call {
     /// Returns when it became known whether the call took effect; `None` if that is unknown.
     #[must_use]
     pub fn decided(&self) -> Option<Moment> {
-        self.ended.filter(|_| self.outcome != CallOutcome::Unknown)
+        if self.outcome != CallOutcome::Unknown { self.ended } else { None }
     }
 
     /// Returns the operation on a key.
@@ -281,7 +283,7 @@ impl Call {
         let is_get = matches!(operation, Operation::Get { .. });
         let outcome = match &self.outcome {
             CallOutcome::Answered(Answer::Message(answer)) => CallOutcome::Answered(Answer::Operation {
-                found: field(answer, "value").filter(|_| is_get),
+                found: if is_get { field(answer, "value") } else { None },
                 stamp: answer.get("stamp").and_then(|stamp| serde_json::from_value(stamp.clone()).ok()),
             }),
             // That a key has no value is the answer to a read, as in [`CallOutcome::of_operation`].

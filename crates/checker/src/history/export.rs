@@ -17,7 +17,7 @@ pub fn for_knossos(calls: &[Call]) -> String {
     const NONE: &str = ":none";
     let mut edn = Edn::default();
     for kind in ["invoke", "ok"] {
-        edn.line((0, -1), kind, ":write", NONE);
+        edn.line(0, -1, kind, ":write", NONE);
     }
     for Entry { call, kind, time, .. } in entries(calls) {
         let Request::Operation(operation) = &call.request else { continue };
@@ -27,7 +27,7 @@ pub fn for_knossos(calls: &[Call]) -> String {
             Operation::Get { .. } if kind != "ok" => (":read", "nil".to_owned()),
             Operation::Get { .. } => (":read", call.found().map_or_else(|| NONE.to_owned(), term)),
         };
-        edn.line((time, call.process), kind, f, &value);
+        edn.line(time, call.process, kind, f, &value);
     }
     edn.text
 }
@@ -43,7 +43,7 @@ pub fn for_elle(calls: &[Call]) -> String {
         let transaction = match operation {
             Operation::Put { key, value } => format!("[[:w {} {}]]", term(key), term(value)),
             Operation::Get { key } => {
-                let found = call.found().filter(|_| has_succeeded);
+                let found = if has_succeeded { call.found() } else { None };
                 format!("[[:r {} {}]]", term(key), found.map_or_else(|| "nil".to_owned(), term))
             }
             Operation::Cas { key, from, to } => {
@@ -53,7 +53,7 @@ pub fn for_elle(calls: &[Call]) -> String {
                 format!("[[:r {key} {read}] [:w {key} {}]]", term(to))
             }
         };
-        edn.line((time, call.process), kind, ":txn", &transaction);
+        edn.line(time, call.process, kind, ":txn", &transaction);
     }
     edn.text
 }
@@ -63,14 +63,17 @@ pub fn for_elle(calls: &[Call]) -> String {
 pub fn transactions_for_elle(calls: &[Call]) -> String {
     let mut edn = Edn::default();
     for Entry { call, kind, time, .. } in entries(calls).into_iter().filter(|entry| entry.call.kind() == "txn") {
-        let body = call.answer().filter(|_| kind == "ok").unwrap_or(call.body());
+        let body = match call.answer() {
+            Some(answer) if kind == "ok" => answer,
+            _ => call.body(),
+        };
         let steps = body["txn"].as_array().into_iter().flatten();
         let steps = steps.map(|step| {
             let name = step[0].as_str().unwrap_or_default();
             format!("[:{name} {} {}]", as_edn(&step[1]), as_edn(&step[2]))
         });
         let steps = steps.collect::<Vec<_>>().join(" ");
-        edn.line((time, call.process), kind, ":txn", &format!("[{steps}]"));
+        edn.line(time, call.process, kind, ":txn", &format!("[{steps}]"));
     }
     edn.text
 }
@@ -119,7 +122,7 @@ struct Edn {
 }
 
 impl Edn {
-    fn line(&mut self, (time, process): (u64, i64), kind: &str, f: &str, value: &str) {
+    fn line(&mut self, time: u64, process: i64, kind: &str, f: &str, value: &str) {
         let index = self.lines;
         self.lines += 1;
         writeln!(

@@ -186,7 +186,9 @@ impl<'t> Events<'t> {
                             the value, invoke reads with `:value nil`";
                 self.pairing.warnings.add(HistoryDoubt::Keys, first.order.line, || text.to_owned());
             }
-            self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
+            for event in &mut self.waiting {
+                event.split_pair();
+            }
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
             let text = "assuming that a `:value` such as `[1 2]` is a single value; if it means key 1 and value 2, \
                         invoke reads with `:value [key nil]`";

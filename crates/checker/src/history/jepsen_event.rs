@@ -86,7 +86,10 @@ impl<'t> JepsenEvent<'t> {
             function,
             key: take("key"),
             value,
-            error: error_code(&take("error").filter(|_| phase == Phase::Fail).unwrap_or(Edn::Nil)),
+            error: error_code(&match take("error") {
+                Some(error) if phase == Phase::Fail => error,
+                _ => Edn::Nil,
+            }),
             is_final: matches!(take("final?"), Some(Edn::Token("true"))),
         }))
     }
@@ -146,10 +149,9 @@ impl<'t> JepsenEvent<'t> {
         let client = NodeName::client(u32::try_from(self.process).unwrap_or(u32::MAX));
         let at = Time(self.order.time.unwrap_or(0) / NANOSECONDS_IN_A_MICROSECOND);
         // The history does not say which server was asked: each process is taken to have a server of its own.
-        let call =
-            Call::of_message((client, NodeName::node(client.number)), request, Moment { number: self.number, at });
+        let call = Call::of_message(client, NodeName::node(client.number), request, Moment { number: self.number, at });
         let call = Call { process: self.process, is_last: self.is_final, outcome, ..call };
-        pairing.add((self.order.line, self.phase), Some(self.function).filter(|name| !name.is_empty()), call)
+        pairing.add(self.order.line, self.phase, Some(self.function).filter(|name| !name.is_empty()), call)
     }
 
     /// Checks that a successful operation has the key and the written value of its invocation.

@@ -119,8 +119,10 @@ impl History {
     fn begin(
         &mut self,
         header: EventHeader,
-        (client, server): (NodeName, Option<NodeName>),
-        (request, msg_id): (Request, Json),
+        client: NodeName,
+        server: Option<NodeName>,
+        request: Request,
+        msg_id: Json,
         workload: Option<&WorkloadTag>,
     ) -> Result<(), SystemError> {
         let process = *self.process_of.entry(client).or_insert_with(|| {
@@ -134,7 +136,7 @@ impl History {
             Call { process, client, server, request, event: header.event, begun, ended, outcome, workload, is_last };
         let place = match &mut self.output {
             Output::Lines(sink, line) => {
-                write_line(line, header, &call, ("invoke", None));
+                write_line(line, header, &call, "invoke", None);
                 sink.bytes(line.end())?;
                 0
             }
@@ -154,7 +156,8 @@ impl History {
         &mut self,
         header: EventHeader,
         client: NodeName,
-        (outcome, server): (CallOutcome, Option<NodeName>),
+        outcome: CallOutcome,
+        server: Option<NodeName>,
         error: Option<Error<'_>>,
     ) -> Result<(), SystemError> {
         let OpenCall { mut call, place, .. } = self.open.remove(&client).expect("a call that ends was begun");
@@ -170,7 +173,7 @@ impl History {
             self.process_of.remove(&client);
         }
         if let Output::Lines(sink, line) = &mut self.output {
-            write_line(line, header, &call, (kind, error));
+            write_line(line, header, &call, kind, error);
             sink.bytes(line.end())?;
         }
         // Only after a timeout an answer may still come. Any other error was the answer, even if it does not prove that
@@ -210,7 +213,7 @@ impl History {
             (Completion::Ok(_), _) | (_, CallOutcome::Answered(_)) => None,
             (Completion::Error(error), _) => Some(Error { code: Some(error.code), text: &error.text }),
         };
-        self.end(header, client, (outcome, requests.server), error)
+        self.end(header, client, outcome, requests.server, error)
     }
 
     /// Writes the answer to an operation that had timed out. The outcome of the call stays unknown: its process ended
@@ -219,7 +222,8 @@ impl History {
         &mut self,
         header: EventHeader,
         client: NodeName,
-        (operation, completion): (&Operation, &Completion),
+        operation: &Operation,
+        completion: &Completion,
     ) -> Result<(), SystemError> {
         // An earlier operation may never be answered.
         let timed_out = self.timed_out.get_mut(&client).and_then(|calls| {
@@ -239,7 +243,7 @@ impl History {
         };
         match &mut self.output {
             Output::Lines(sink, line) => {
-                write_line(line, header, &call, ("late", error));
+                write_line(line, header, &call, "late", error);
                 sink.bytes(line.end())
             }
             Output::Memory(_) => Ok(()),
@@ -255,10 +259,10 @@ impl History {
         }
         let is_error = answer.as_ref().is_some_and(|answer| answer["type"] == "error");
         let text = answer.as_ref().and_then(|answer| answer["text"].as_str()).unwrap_or("no answer").to_owned();
-        let code = answer.as_ref().filter(|_| is_error).and_then(error_code);
+        let code = if is_error { answer.as_ref().and_then(error_code) } else { None };
         let outcome = CallOutcome::of_message(answer);
         let error = (!matches!(outcome, CallOutcome::Answered(_))).then_some(Error { code, text: &text });
-        self.end(header, client, (outcome, None), error)
+        self.end(header, client, outcome, None, error)
     }
 
     /// Writes the end of all calls in progress when the run is over. Their outcomes stay unknown.
@@ -270,7 +274,7 @@ impl History {
         let (operations, messages) = (clients(operations), clients(messages));
         for client in operations {
             let error = Some(Error { code: None, text: "the run stopped" });
-            self.end(header, client, (CallOutcome::Unknown, None), error)?;
+            self.end(header, client, CallOutcome::Unknown, None, error)?;
         }
         messages.into_iter().try_for_each(|client| self.end_message(header, client, None))?;
         match &self.output {
@@ -281,7 +285,7 @@ impl History {
 }
 
 /// Writes the fields of a call's invocation or end. The caller ends the line.
-fn write_line(line: &mut JsonLine, header: EventHeader, call: &Call, (kind, error): (&str, Option<Error<'_>>)) {
+fn write_line(line: &mut JsonLine, header: EventHeader, call: &Call, kind: &str, error: Option<Error<'_>>) {
     let Call { process, client, server, request, begun, ended, workload, .. } = call;
     line.begin()
         // Indices are numbered from 0, and the header has none: line 2 has index 0.
@@ -302,7 +306,10 @@ fn write_line(line: &mut JsonLine, header: EventHeader, call: &Call, (kind, erro
         }
         Request::Message(body) => {
             line.field("f", call.kind()).field("value", without_envelope(call.answer().unwrap_or(body)));
-            line.field("server", server).field_if_any("workload", workload.as_ref().filter(|_| ended.is_none()));
+            line.field("server", server);
+            if ended.is_none() {
+                line.field_if_any("workload", workload.as_ref());
+            }
         }
     }
     line.field_if_any("error", error);
@@ -313,7 +320,9 @@ fn write_line(line: &mut JsonLine, header: EventHeader, call: &Call, (kind, erro
 fn without_envelope(body: &Json) -> Json {
     let mut body = body.clone();
     if let Some(fields) = body.as_object_mut() {
-        ["type", "msg_id", "in_reply_to"].iter().for_each(|name| drop(fields.remove(*name)));
+        for name in ["type", "msg_id", "in_reply_to"] {
+            fields.remove(name);
+        }
     }
     body
 }
@@ -325,13 +334,13 @@ impl Observer for History {
                 OperationEvent::Invoked(operation) => {
                     assert!(!self.open.contains_key(client), "{client} has two operations under way");
                     let request = Request::Operation((*operation).clone());
-                    self.begin(header, (*client, None), (request, Json::Null), None)
+                    self.begin(header, *client, None, request, Json::Null, None)
                 }
                 OperationEvent::Completed { completion, requests } => {
                     self.end_operation(header, *client, completion, *requests)
                 }
                 OperationEvent::AnsweredLate { operation, completion } => {
-                    self.add_late_answer(header, *client, (operation, completion))
+                    self.add_late_answer(header, *client, operation, completion)
                 }
             },
             // The master closes the connections of a dead node under `network=localhost`.
@@ -356,8 +365,14 @@ impl Observer for History {
                             Some(_) | None => None,
                         };
                         let server = named.and_then(|name| name.as_str()?.parse().ok()).unwrap_or(*to);
-                        let request = (Request::Message(body), msg_id.unwrap_or_default());
-                        self.begin(header, (*from, Some(server)), request, *workload)
+                        self.begin(
+                            header,
+                            *from,
+                            Some(server),
+                            Request::Message(body),
+                            msg_id.unwrap_or_default(),
+                            *workload,
+                        )
                     }
                     MessageEnd::Arrival if to.kind == NodeKind::Client => self.end_message(header, *to, Some(read())),
                     // Messages among servers and services are no calls of clients.

@@ -121,7 +121,7 @@ impl Pairing {
 
     /// Adds the event in a line. `call` is the call as far as the event describes it, and begins at the time of the
     /// event. `function` is the name of its operation, if the event has one.
-    pub fn add(&mut self, (line, phase): (u64, Phase), function: Option<&str>, call: Call) -> Result<(), HistoryError> {
+    pub fn add(&mut self, line: u64, phase: Phase, function: Option<&str>, call: Call) -> Result<(), HistoryError> {
         let process = call.process;
         let wrong = |what: String| Err(HistoryError::Line { line, reason: format!("process {process} {what}") });
         match phase {

@@ -114,7 +114,7 @@ fn read_own(text: &str) -> Result<Pairing, HistoryError> {
         let parsed: Line<'_> = serde_json::from_str(text).map_err(explain)?;
         pairing.check_order(EventOrder { line, index: parsed.index, time: Some(parsed.time) })?;
         let (phase, function) = (parsed.r#type, parsed.f.clone());
-        pairing.add((line, phase), Some(&function), parsed.call(line).map_err(explain)?)?;
+        pairing.add(line, phase, Some(&function), parsed.call(line).map_err(explain)?)?;
     }
     Ok(pairing)
 }

@@ -24,7 +24,8 @@ pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
     let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
     if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
         let number = number(if token.starts_with('-') { "-" } else { "" }, unsigned);
-        return number.or_else(|reason| is_identifier(token).then(|| Scalar::Literal(token.to_owned())).ok_or(reason));
+        return number
+            .or_else(|reason| if is_identifier(token) { Ok(Scalar::Literal(token.to_owned())) } else { Err(reason) });
     }
     match token {
         "true" | "false" => Ok(Scalar::Boolean(token == "true")),

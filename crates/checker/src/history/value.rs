@@ -140,8 +140,10 @@ pub fn read_value(text: &str) -> Result<Json, String> {
     let mut reader = Reader::new(text);
     let value = reader.element().map_err(|error| error.reason)?;
     reader.skip_ignored().map_err(|error| error.reason)?;
-    let value = value.filter(|_| reader.rest.is_empty());
-    value.ok_or_else(|| format!("expected exactly one value, found `{text}`"))?.as_json().map_err(|error| error.reason)
+    match value {
+        Some(value) if reader.rest.is_empty() => value.as_json().map_err(|error| error.reason),
+        _ => Err(format!("expected exactly one value, found `{text}`")),
+    }
 }
 
 /// Parses JSON. Integers beyond 64 bits become literals, where `serde_json` would round them.

@@ -249,7 +249,7 @@ mod tests {
             (value, None) => Some(json!({"type": "read_ok", "value": value.parse::<Json>().unwrap()})),
         };
         let is_last = body["type"] == "read";
-        let begun = Call::of_message((NodeName::client(1), NodeName::server(server)), body, Moment::default());
+        let begun = Call::of_message(NodeName::client(1), NodeName::server(server), body, Moment::default());
         Call { is_last, ended: Some(Moment::default()), outcome: CallOutcome::of_message(answer), ..begun }
     }
 

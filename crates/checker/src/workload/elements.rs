@@ -227,8 +227,12 @@ impl Elements {
         let known: Vec<_> = self.elements.iter().filter(|element| element.known.is_some()).collect();
         let (mut lost, mut repeated) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
         for element in &known {
-            element.missing_at.iter().for_each(|server| lost.entry(*server).or_default().push(element.number));
-            element.repeated_at.iter().for_each(|server| repeated.entry(*server).or_default().push(element.number));
+            for server in &element.missing_at {
+                lost.entry(*server).or_default().push(element.number);
+            }
+            for server in &element.repeated_at {
+                repeated.entry(*server).or_default().push(element.number);
+            }
         }
         // Maelstrom takes the answer to a read for a set.
         report.warnings.extend(

@@ -198,7 +198,9 @@ impl Dependencies {
                 last.retain(|earlier| operations[*earlier].ended >= Some(before.begun));
                 last.push(ended);
             }
-            last.iter().for_each(|earlier| dependencies.add(*earlier, Relation::RealTime, index));
+            for earlier in last.iter() {
+                dependencies.add(*earlier, Relation::RealTime, index);
+            }
         }
         dependencies
     }

@@ -224,8 +224,11 @@ impl Log {
             let Some(answer) = operation.answer() else { continue };
             let sent = operation.kind() == "send";
             let own = (operation.body()["key"].as_str(), answer["offset"].as_u64(), &operation.body()["msg"]);
-            let own = if let (Some(key), Some(offset), message) = own { Some((key, offset, message)) } else { None };
-            for (key, offset, message) in own.filter(|_| sent).into_iter().chain(messages(answer)) {
+            let own = match own {
+                (Some(key), Some(offset), message) if sent => Some((key, offset, message)),
+                _ => None,
+            };
+            for (key, offset, message) in own.into_iter().chain(messages(answer)) {
                 let log = logs.entry(key.to_owned()).or_default();
                 if sent {
                     log.sent.insert(offset)
@@ -255,7 +258,9 @@ impl Log {
                 }
                 if messages(answer).next().is_none() {
                     let asked = operation.body()["offsets"].as_object().into_iter().flat_map(|keys| keys.keys());
-                    asked.for_each(|key| logs.entry(key.clone()).or_default().is_read_to_its_end = true);
+                    for key in asked {
+                        logs.entry(key.clone()).or_default().is_read_to_its_end = true;
+                    }
                 }
             }
         }
@@ -276,7 +281,10 @@ impl Log {
     /// Returns the other offsets that were acknowledged or read, and that no final poll has returned. Empty if no
     /// client read the log to its end: then it is unknown what is left.
     fn gone_in_the_end(&self) -> BTreeSet<u64> {
-        let known = self.sent.union(&self.read).filter(|_| self.is_read_to_its_end);
+        if !self.is_read_to_its_end {
+            return BTreeSet::new();
+        }
+        let known = self.sent.union(&self.read);
         let passed = self.passed_over();
         known.filter(|offset| !self.last_read.contains(offset) && !passed.contains(offset)).copied().collect()
     }
@@ -320,7 +328,7 @@ mod tests {
             ended: Some(moment),
             outcome: CallOutcome::of_message(answer),
             is_last,
-            ..Call::of_message((NodeName::client(1), NodeName::node(0)), request, moment)
+            ..Call::of_message(NodeName::client(1), NodeName::node(0), request, moment)
         }
     }
 

@@ -64,7 +64,11 @@ pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Ve
         if let Request::Message(body) = &mut call.request {
             fields.rename(body);
         }
-        call.answer_mut().into_iter().filter(|answer| !answer.is_null()).for_each(|answer| fields.rename(answer));
+        if let Some(answer) = call.answer_mut()
+            && !answer.is_null()
+        {
+            fields.rename(answer);
+        }
         belongs_to(call.body(), kind.name)
     });
     mark_last_reads(&mut operations);
@@ -101,11 +105,10 @@ impl SavedWorkload {
             (name, _) => return Err(format!("`{state}` is not a valid initial state for {name}")),
         };
         let first = Moment { number: 0, at: Time(0) };
-        let ends = (NodeName::client(0), NodeName::node(0));
         let additions = additions.into_iter().map(|body| Call {
             ended: Some(first),
             outcome: CallOutcome::of_message(Some(json!({"type": format!("{}_ok", kind_of_body(&body))}))),
-            ..Call::of_message(ends, body, first)
+            ..Call::of_message(NodeName::client(0), NodeName::node(0), body, first)
         });
         // Every server must still have the elements in the end. A counter only begins with another sum.
         if self.kind.name == "pn-counter" {
@@ -192,7 +195,9 @@ fn take_answers(workload: &mut dyn Workload, operations: &mut [Call]) -> Vec<Str
         }
     }
     succeeded.sort_by_key(|(ended, _)| *ended);
-    succeeded.into_iter().for_each(|(_, call)| workload.absorb(call));
+    for (_, call) in succeeded {
+        workload.absorb(call);
+    }
     flaws
 }
 
@@ -254,7 +259,9 @@ fn mark_last_reads(operations: &mut [Call]) {
     let gap = |pair: &[Call]| pair[1].begun.at >= pair[0].begun.at + FINAL_READ_PAUSE;
     let Some(before) = operations.windows(2).rposition(gap) else { return };
     if !operations[before + 1..].iter().any(|operation| is_change(operation.body())) {
-        operations[before + 1..].iter_mut().for_each(|read| read.is_last = true);
+        for read in operations[before + 1..].iter_mut() {
+            read.is_last = true;
+        }
     }
 }
 
@@ -269,8 +276,9 @@ fn adds_no_number(call: &Call) -> bool {
 
 /// Takes the workloads out of the history of a record, each with all other requests that servers got before its end.
 fn of_run(calls: &mut Vec<Call>) -> Vec<SavedWorkload> {
-    let run_of = |call: &Call| {
-        call.workload.as_ref().filter(|_| matches!(call.request, Request::Message(_))).map(|workload| workload.run)
+    let run_of = |call: &Call| match (&call.workload, &call.request) {
+        (Some(workload), Request::Message(_)) => Some(workload.run),
+        _ => None,
     };
     let mut last_calls = BTreeMap::new();
     last_calls.extend(calls.iter().filter_map(|call| Some((run_of(call)?, call))));

@@ -197,7 +197,9 @@ mod tests {
             (&["2030-00-01", "2030-13-01", "2030-01-00", "2030-04-31", "2100-02-29"], NotADate::Day),
             (&["2030-01-01T24:00:00Z", "2030-01-01T00:60:00Z", "2030-01-01T00:00:60Z"], NotADate::Time),
         ] {
-            texts.iter().for_each(|text| assert_eq!(text.parse::<Date>(), Err(reason), "{text}"));
+            for text in texts.iter() {
+                assert_eq!(text.parse::<Date>(), Err(reason), "{text}");
+            }
         }
     }
 

@@ -103,7 +103,9 @@ impl NodeName {
     /// Appends the name to `text`.
     pub fn write_onto(self, text: &mut Vec<u8>) {
         let mut digits = itoa::Buffer::new();
-        self.parts(&mut digits).into_iter().for_each(|part| text.extend_from_slice(part.as_bytes()));
+        for part in self.parts(&mut digits) {
+            text.extend_from_slice(part.as_bytes());
+        }
     }
 
     /// Returns the name in two parts, of which the second may be empty. Its digits are written to `digits`, without an
@@ -130,8 +132,7 @@ impl NodeName {
 
     /// Returns the service's own name, such as `lin-kv`. `None` if the node is no service.
     pub fn service(self) -> Option<&'static str> {
-        let place = usize::try_from(self.number).ok().filter(|_| self.kind == NodeKind::Service)?;
-        SERVICES.get(place).copied()
+        if self.kind == NodeKind::Service { SERVICES.get(self.number as usize).copied() } else { None }
     }
 }
 

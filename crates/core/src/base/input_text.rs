@@ -30,7 +30,9 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, Vec<u8>> {
     }
     // Lines that end with CR alone, as on old Macs.
     if bytes.contains(&b'\r') && !bytes.contains(&b'\n') {
-        bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+        for byte in bytes.iter_mut().filter(|byte| **byte == b'\r') {
+            *byte = b'\n';
+        }
     }
     String::from_utf8(bytes).map_err(std::string::FromUtf8Error::into_bytes)
 }

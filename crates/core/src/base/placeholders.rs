@@ -17,8 +17,10 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 pub fn fill_in_with_sums(word: &str, server: NodeName) -> String {
     let sum_at = |(at, start): (usize, &str)| {
         let (offset, _) = word[at + start.len()..].split_once('}')?;
-        let is_sum = offset.starts_with(['+', '-']) && !word[..at].ends_with('$');
-        let sum = i64::from(server.number) + i64::from(offset.parse::<i32>().ok().filter(|_| is_sum)?);
+        if !offset.starts_with(['+', '-']) || word[..at].ends_with('$') {
+            return None;
+        }
+        let sum = i64::from(server.number) + i64::from(offset.parse::<i32>().ok()?);
         Some((format!("{start}{offset}}}"), sum.to_string()))
     };
     let sums: BTreeMap<_, _> = word.match_indices("{id").filter_map(sum_at).collect();

@@ -36,7 +36,7 @@ impl FromStr for ServerPort {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let port = text.parse::<u16>().map_or_else(|_| Self(text.to_owned()), Self::from);
         let is_valid = port.of(NodeName::server(1)).is_some();
-        is_valid.then_some(port).ok_or("expected an integer from 1 to 65535, or a sum such as {id+7000}")
+        if is_valid { Ok(port) } else { Err("expected an integer from 1 to 65535, or a sum such as {id+7000}") }
     }
 }
 

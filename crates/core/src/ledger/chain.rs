@@ -32,9 +32,6 @@ pub enum Proof {
     Nothing,
 }
 
-/// The nonce and the hash of blocks without a proof.
-const NOTHING: (Nonce, Hash) = (Nonce(0), Hash([0; 32]));
-
 impl Chain {
     /// Creates a chain without blocks.
     pub fn new(proof: Proof) -> Self {
@@ -52,7 +49,7 @@ impl Chain {
             return Err(ChainError::NonceRule { height: self.length() + 1, operation: operation.to_string(), nonce });
         }
         let hash = hash_behind(text, nonce, self.blocks.last());
-        self.link(operation, request, (nonce, hash));
+        self.link(operation, request, nonce, hash);
         Ok(hash)
     }
 
@@ -90,15 +87,15 @@ impl Chain {
                 let nonce = Nonce::search(text);
                 let hash = hash_behind(text, nonce, self.blocks.last());
                 // The nonce and the hash were computed here, and need no check.
-                self.link(operation, request, (nonce, hash)).checked.set();
+                self.link(operation, request, nonce, hash).checked.set();
             }
             Proof::Nothing => {
-                self.link(operation, request, NOTHING);
+                self.link(operation, request, Nonce(0), Hash([0; 32]));
             }
         }
     }
 
-    fn link(&mut self, operation: Operation, request: RequestId, (nonce, hash): (Nonce, Hash)) -> &Block {
+    fn link(&mut self, operation: Operation, request: RequestId, nonce: Nonce, hash: Hash) -> &Block {
         self.blocks.push(Rc::new(Block::new(operation, request, nonce, (self.last_hash(), hash))));
         self.blocks.last().expect("it was just added")
     }

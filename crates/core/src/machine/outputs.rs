@@ -199,7 +199,9 @@ mod tests {
         first.send_early(to, Payload::text("write", "{}"));
         first.persist(b"a".to_vec());
         let mut again = Outputs::default();
-        first.drain().for_each(|output| again.put(output));
+        for output in first.drain() {
+            again.put(output);
+        }
         assert_eq!(order(&mut again), ["persist a", "early write", "sync", "send answer", "cancel t"]);
     }
 

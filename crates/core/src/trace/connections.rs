@@ -182,9 +182,10 @@ impl Connections {
     /// Takes note of a packet that a node sends, and returns what it changes in its connection.
     pub fn note_sent(
         &mut self,
-        (from, to): (NodeName, NodeName),
+        link: (NodeName, NodeName),
         packet: &[u8],
     ) -> Option<(ConnectionName, ConnectionEvent)> {
+        let (from, to) = link;
         let segment = Segment::parse(packet)?;
         if !segment.is_initial_syn() {
             return self.note_end_of_stream(&segment);

@@ -54,7 +54,9 @@ impl LinkGroups {
 impl FromIterator<(NodeName, NodeName)> for LinkGroups {
     fn from_iter<I: IntoIterator<Item = (NodeName, NodeName)>>(links: I) -> Self {
         let mut of_sender: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
-        links.into_iter().for_each(|(from, to)| _ = of_sender.entry(from).or_default().insert(to));
+        for (from, to) in links {
+            of_sender.entry(from).or_default().insert(to);
+        }
         let all: BTreeSet<_> = of_sender.values().flatten().copied().collect();
         let mut groups: BTreeMap<Vec<NodeName>, Vec<NodeName>> = BTreeMap::new();
         for (sender, mut recipients) in of_sender {

@@ -229,7 +229,9 @@ impl Trace {
 
     /// Passes changes of the faults of links to every observer.
     pub fn note_link_faults(&mut self, faults: &[FaultChange]) {
-        self.observers.iter_mut().for_each(|observer| observer.note_link_faults(faults));
+        for observer in &mut self.observers {
+            observer.note_link_faults(faults);
+        }
     }
 
     /// Passes a gap that is not an event to every observer.
@@ -241,12 +243,16 @@ impl Trace {
 
     /// Passes a measure to every observer that wants measures.
     pub fn measure(&mut self, at: Time, measure: Measure<'_>) {
-        self.measurers.iter().for_each(|index| self.observers[*index].measure(at, &measure));
+        for index in &self.measurers {
+            self.observers[*index].measure(at, &measure);
+        }
     }
 
     /// Passes what a server does to every observer.
     pub fn watch(&mut self, at: Time, server: NodeName, activity: ServerActivity<'_>) {
-        self.observers.iter_mut().for_each(|observer| observer.watch(at, server, &activity));
+        for observer in &mut self.observers {
+            observer.watch(at, server, &activity);
+        }
     }
 
     /// Passes an event to every observer, even if one of them fails: when standard output is closed, the record is

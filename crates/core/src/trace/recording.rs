@@ -83,7 +83,9 @@ impl RecordingLines {
     /// Returns the line with the outputs of all inputs since the last flush.
     pub fn flushed(&mut self, outputs: &[Output]) -> &[u8] {
         let mut lines = Vec::new();
-        outputs.iter().for_each(|output| write_output(&mut lines, self.node, output));
+        for output in outputs.iter() {
+            write_output(&mut lines, self.node, output);
+        }
         self.begin("flushed").lines("outputs", &lines).end()
     }
 

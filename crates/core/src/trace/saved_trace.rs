@@ -378,7 +378,9 @@ impl<R: BufRead> SavedTrace<R> {
             // The node was killed while it wrote this line.
             return Ok(0);
         }
-        if let Some(migration) = self.migration.as_mut().filter(|_| !bytes.trim_ascii().is_empty()) {
+        if !bytes.trim_ascii().is_empty()
+            && let Some(migration) = self.migration.as_mut()
+        {
             bytes = migration.convert(&bytes).map(<[u8]>::to_vec).map_err(|reason| self.error(reason))?;
         }
         self.text = String::from_utf8(bytes).map_err(|error| self.error(serde_json::Error::custom(error)))?;

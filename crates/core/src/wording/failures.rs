@@ -179,9 +179,8 @@ impl Disagreement {
 
 /// Returns `s1 = s2 differs from s3`. Frozen texts depend on this form.
 fn joined(components: &[DigestGroups]) -> String {
-    let group = |(names, has_digest): &(Vec<String>, bool)| match has_digest {
-        true => names.join(" = "),
-        false => listed(names) + " without a digest",
+    let group = |(names, has_digest): &(Vec<String>, bool)| {
+        if *has_digest { names.join(" = ") } else { listed(names) + " without a digest" }
     };
     let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(" differs from ");
     components.iter().map(component).collect::<Vec<_>>().join("; ")
@@ -248,7 +247,7 @@ pub fn identifier_of(frozen: &str) -> String {
     let mut lines = frozen.lines();
     let first = lines.next().unwrap_or_default();
     let words = first.split([':', ';']).next().unwrap_or(first);
-    let problem = lines.next().filter(|_| first.ends_with(':')).and_then(|line| line.split(':').next());
+    let problem = if first.ends_with(':') { lines.next().and_then(|line| line.split(':').next()) } else { None };
     let words = std::iter::once(words).chain(problem.map(str::trim)).collect::<Vec<_>>().join(": ");
     words.chars().filter(|letter| !letter.is_ascii_digit()).collect()
 }

@@ -12,8 +12,11 @@ use crate::{Diagram, DrawnDiskCall, Past, TimePoint};
 
 /// Returns the lines that follow `crashed`.
 pub fn loss_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
+    if !view.shows_disk_calls() {
+        return Vec::new();
+    }
     let in_words = if view.shows_each_disk_call() { all_losses_in_words } else { losses_in_words };
-    let lines = diagram.disk_losses.iter().filter(|_| view.shows_disk_calls()).flat_map(|(crash, losses)| {
+    let lines = diagram.disk_losses.iter().flat_map(|(crash, losses)| {
         let (step, tone) = (&diagram.steps[*crash], if losses.is_empty() { Tone::Faint } else { Tone::Loss });
         in_words(losses).into_iter().map(move |text| Line { moment: step.moment, node: Some(step.node), text, tone })
     });

@@ -71,7 +71,7 @@ impl<'d> Layout<'d> {
 
     fn ends_of_messages(&self) -> BTreeMap<Place, Vec<Label>> {
         let ends = self.messages.iter().flat_map(|message| {
-            let arrival = message.ended.filter(|_| message.fate == Fate::Arrived);
+            let arrival = if message.fate == Fate::Arrived { message.ended } else { None };
             [Some((message.sent, Some(message.from))), arrival.map(|ended| (ended, Some(message.to)))]
         });
         ends.flatten().map(|place| (place, Vec::new())).collect()
@@ -93,12 +93,13 @@ impl<'d> Layout<'d> {
                 | StepKind::Timer(_)
                 | StepKind::Control(_) => None,
             };
-            let changes = changes_in_words(&step.changes, diagram.word_for_term())
-                .into_iter()
-                .filter(|_| step.what != StepKind::Init);
+            let changes = match step.what {
+                StepKind::Init => Vec::new(),
+                _ => changes_in_words(&step.changes, diagram.word_for_term()),
+            };
             let losses = diagram.disk_losses.get(&index).into_iter().flat_map(|losses| losses_in_words(losses));
             let losses = losses.map(|text| (text, "warning"));
-            for label in event.into_iter().chain(losses).chain(changes.map(|text| (text, "state"))) {
+            for label in event.into_iter().chain(losses).chain(changes.into_iter().map(|text| (text, "state"))) {
                 labels.entry((step.moment, Some(step.node))).or_default().push(label);
             }
         }
@@ -205,6 +206,6 @@ fn messages_of(diagram: &Diagram, past: &Past) -> impl Iterator<Item = usize> {
     // A client that the master is itself takes no step when its answer arrives.
     let operation = &diagram.operations[past.operation];
     let is_answer = |message: &DrawnMessage| message.to == operation.client && message.ended == operation.ended;
-    let answer = diagram.messages.iter().position(is_answer).filter(|_| operation.ended.is_some());
+    let answer = if operation.ended.is_some() { diagram.messages.iter().position(is_answer) } else { None };
     arrived.chain(answer).chain(past.lost.iter().copied()).collect::<BTreeSet<_>>().into_iter()
 }

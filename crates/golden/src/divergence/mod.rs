@@ -185,7 +185,7 @@ impl RunPair<'_> {
         for &node in &nodes {
             let difference = logs.iter().find(|log| log.node == node).map(|log| log.offset);
             let excerpt =
-                |record| Excerpt::of_log((record, node), timeline::log_length_at(record, node, &position)?, difference);
+                |record| Excerpt::of_log(record, node, timeline::log_length_at(record, node, &position)?, difference);
             let excerpts = [excerpt(self.records[0])?, excerpt(self.records[1])?];
             if excerpts.iter().all(Excerpt::has_difference) {
                 marked.insert(node);
@@ -235,7 +235,7 @@ impl RunPair<'_> {
     }
 
     fn log_section(&self, LogDifference { node, offset, position }: &LogDifference) -> Result<Section, TraceError> {
-        let [one, other] = self.records.map(|record| Excerpt::of_log((record, *node), *offset, Some(*offset)));
+        let [one, other] = self.records.map(|record| Excerpt::of_log(record, *node, *offset, Some(*offset)));
         let when = position.as_ref().map_or_else(|| "as its process ends".to_owned(), |position| self.when(position));
         Ok(Section { sentence: format!("the log of {node} first differs {when}"), rows: self.rows(&[one?, other?]) })
     }

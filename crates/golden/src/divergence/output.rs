@@ -80,7 +80,8 @@ struct Line {
 impl Excerpt {
     /// Returns the lines of a log around the byte `focus`, with their times.
     pub(super) fn of_log(
-        (record, node): (&Path, NodeName),
+        record: &Path,
+        node: NodeName,
         focus: u64,
         difference: Option<u64>,
     ) -> Result<Self, TraceError> {
@@ -153,7 +154,9 @@ mod tests {
     fn shown(one: &[u8], other: &[u8]) -> Option<[Vec<String>; 2]> {
         let directory = tempfile::tempdir().unwrap();
         let paths = ["one", "other"].map(|name| directory.path().join(name));
-        paths.iter().zip([one, other]).for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+        for (path, bytes) in paths.iter().zip([one, other]) {
+            std::fs::write(path, bytes).unwrap();
+        }
         let offset = first_difference([&paths[0], &paths[1]]).unwrap()?;
         let rows = |path: &Path| Excerpt::of_file(path, offset).unwrap().rows(DiffSide::Found);
         Some(paths.map(|path| rows(&path).into_iter().map(|(_, row)| row).collect()))

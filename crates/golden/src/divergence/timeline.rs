@@ -104,7 +104,10 @@ pub(super) fn log_length_at(record: &Path, node: NodeName, moment: &Position) ->
     let mut length = 0;
     scan(record, |position, head| {
         let is_later = position.event > moment.event || position.at > moment.at;
-        if let Some([_, end]) = head.log_bytes.filter(|_| !is_later && head.node == Some(node)) {
+        if !is_later
+            && head.node == Some(node)
+            && let Some([_, end]) = head.log_bytes
+        {
             length = end;
         }
         break_if(is_later)

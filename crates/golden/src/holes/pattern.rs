@@ -128,16 +128,13 @@ fn push_text(pieces: &mut Vec<Piece>, text: &str) {
 /// Escapes a line of a run, so that it matches only this text when it is a line of a golden file.
 pub(super) fn escaped(line: &str) -> String {
     let text: String = parts(line).map(escaped_field).collect();
-    match text.trim_start_matches(ESCAPE).starts_with('#') {
-        true => format!("{ESCAPE}{text}"),
-        false => text,
-    }
+    if text.trim_start_matches(ESCAPE).starts_with('#') { format!("{ESCAPE}{text}") } else { text }
 }
 
 /// Returns a line of a golden file without the escape of its first `#`. In other lines the first `\` is no such escape.
 fn without_hash_escape(line: &str) -> &str {
     let is_hash = line.trim_start_matches(ESCAPE).starts_with('#');
-    line.strip_prefix(ESCAPE).filter(|_| is_hash).unwrap_or(line)
+    if is_hash { line.strip_prefix(ESCAPE).unwrap_or(line) } else { line }
 }
 
 /// Returns the fields of a line and the blanks between them, in order.
@@ -181,12 +178,13 @@ fn read_hole(text: &str) -> Result<Option<Piece>, String> {
     let Some(name) = text.strip_prefix('{').and_then(|text| text.strip_suffix('}')) else { return Ok(None) };
     let is_name = name.starts_with(|letter: char| letter.is_ascii_lowercase())
         && name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_');
-    match is_name {
-        true => Ok(Some(Piece::Named(name.to_owned()))),
-        false => Err(format!(
+    if is_name {
+        Ok(Some(Piece::Named(name.to_owned())))
+    } else {
+        Err(format!(
             "invalid wildcard `{text}`: a name must start with a lowercase letter and contain only lowercase letters, \
              digits and `_`; to match it literally, write `{ESCAPE}{text}`"
-        )),
+        ))
     }
 }
 

@@ -56,7 +56,7 @@ impl PartialEq<Expected<'_>> for FoundLine<'_> {
 /// If the golden file is malformed, or a block has too many lines with holes, or can be matched in too many ways.
 pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLine<'a>>, HoleFault> {
     let template = Template::read(golden)?;
-    let found: Vec<_> = found.strip_suffix('\n').unwrap_or(found).split('\n').filter(|_| !found.is_empty()).collect();
+    let found: Vec<_> = found.split_terminator('\n').collect();
     let shapes: Vec<_> = template.blocks.iter().map(|block| Shapes::of(&template, block)).collect::<Result<_, _>>()?;
     let expected: Vec<_> = template.slots.iter().map(|slot| expected(slot, &shapes)).collect();
     let lines: Vec<_> = found.iter().map(|text| FoundLine { text, blocks: RefCell::default() }).collect();
@@ -153,12 +153,15 @@ impl<'a> LinePlacer<'_, 'a> {
             .map_err(|ways| HoleFault { line: of_block.line, what: ways.to_string() })?;
         for slot in of_block.slots.clone() {
             let TemplateLine { line, pattern, block: _ } = &template.slots[slot];
-            match unmatched.missing.contains(line) {
-                true => self.place_missing(slot, self.bindings.describe(pattern.names())),
-                false => self.place_kept(slot),
+            if unmatched.missing.contains(line) {
+                self.place_missing(slot, self.bindings.describe(pattern.names()))
+            } else {
+                self.place_kept(slot)
             }
         }
-        unmatched.extra.into_iter().for_each(|line| self.place_extra(line, Some(block)));
+        for line in unmatched.extra {
+            self.place_extra(line, Some(block));
+        }
         Ok(())
     }
 

@@ -104,9 +104,12 @@ fn a_long_block_matches_in_any_order() {
         |number| if number % 2 == 0 { format!("line {number}") } else { "* * *".to_owned() },
     ];
     for (shape, lines) in shapes.into_iter().zip([8_000, 3_000, 8_000, 3_000, 8_000]) {
-        let line = |number| match shape(number).contains(['*', '{']) {
-            true => format!("line {number} id:{}", number * 7),
-            false => format!("line {number}"),
+        let line = |number| {
+            if shape(number).contains(['*', '{']) {
+                format!("line {number} id:{}", number * 7)
+            } else {
+                format!("line {number}")
+            }
         };
         let golden = block((0..lines).map(shape));
         assert_eq!(difference(&golden, &run((0..lines).rev().map(line))), "", "{}", shape(1));

@@ -75,7 +75,9 @@ pub(super) fn match_block<'a>(
     bindings: &mut Bindings,
 ) -> Result<Unmatched<'a>, TooManyWays> {
     let mut left = BTreeMap::<&str, usize>::new();
-    lines.iter().for_each(|line| *left.entry(line).or_default() += 1);
+    for line in lines.iter() {
+        *left.entry(line).or_default() += 1;
+    }
     let (mut open, mut missing) = (Vec::new(), BTreeSet::new());
     for slot in slots {
         // A line without holes matches only its own text, so taking that text cannot prevent a better match.

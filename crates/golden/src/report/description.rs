@@ -46,8 +46,11 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         details.extend(what.difference().map(|difference| Detail::Difference(difference.rows())));
     }
     // The standard error of a run that did not pass mentions unanswered operations itself.
-    let unanswered = outcome.unanswered().filter(|_| stderr.is_empty());
-    details.extend(unanswered.map(|unanswered| Detail::Sentence(format!("{UNANSWERED}{unanswered}"))));
+    if stderr.is_empty()
+        && let Some(unanswered) = outcome.unanswered()
+    {
+        details.push(Detail::Sentence(format!("{UNANSWERED}{unanswered}")));
+    }
     for Section { sentence, rows } in evidence.divergence.iter().flat_map(|divergence| &divergence.sections) {
         details.push(Detail::Sentence(sentence.clone()));
         details.extend((!rows.is_empty()).then(|| Detail::Difference(rows.clone())));

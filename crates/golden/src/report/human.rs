@@ -82,7 +82,10 @@ impl HumanReporter {
     fn common_new_type(&self) -> Option<String> {
         let count = self.new_types.len();
         let common = self.new_types.iter().cloned().reduce(|common, next| &common & &next)?;
-        let types = (count > 1 && !common.is_empty()).then(|| in_words(&common))?;
+        if count <= 1 || common.is_empty() {
+            return None;
+        }
+        let types = in_words(&common);
         Some(format!(
             "{count} transcripts differ only in a higher message count; in each, the increase equals the \
             number of {types} messages"
@@ -132,7 +135,7 @@ impl Reporter for HumanReporter {
         ))?;
         // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
         let is_hidden = *status == CaseStatus::Passed && *golden != GoldenKind::Transcript;
-        if let Some(unanswered) = outcome.unanswered().filter(|_| is_hidden) {
+        if is_hidden && let Some(unanswered) = outcome.unanswered() {
             self.out.line(format_args!("{:STATUS_WIDTH$} {UNANSWERED}{unanswered}", ""))?;
         }
         if let Some(notice) = &outcome.notice {

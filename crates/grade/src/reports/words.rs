@@ -80,7 +80,10 @@ pub(super) fn remarks(marks: &SubmissionMarks) -> Option<String> {
 
 fn loss(script: &ScriptMarks) -> Option<String> {
     // A script that is worth nothing can fail without a loss.
-    let first = failed_runs(script).into_iter().next().filter(|_| script.points.0 > 0)?;
+    if script.points.0 == 0 {
+        return None;
+    }
+    let first = failed_runs(script).into_iter().next()?;
     Some(format!("{} {}/{}: {}", script.name, script.passed(), script.runs.len(), first.reason))
 }
 

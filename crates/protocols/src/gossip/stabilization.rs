@@ -57,7 +57,9 @@ impl Stabilization {
             StabilizePhase::Spread if self.parent != Some(from) => {}
             StabilizePhase::Spread => {
                 let payload = Payload::peer(GossipMessage::Stabilize(Rc::clone(piece)));
-                self.children.iter().for_each(|&child| outputs.send(child, payload.clone()));
+                for &child in &self.children {
+                    outputs.send(child, payload.clone());
+                }
             }
         }
     }
@@ -85,7 +87,9 @@ impl Stabilization {
     /// Sends as many pieces as one step may put out, and sets a timer for the rest.
     pub fn send_some(&mut self, outputs: &mut Outputs) {
         let count = self.unsent.len().min(limits::PIECES_IN_A_STEP);
-        self.unsent.drain(..count).for_each(|(recipient, payload)| outputs.send(recipient, payload));
+        for (recipient, payload) in self.unsent.drain(..count) {
+            outputs.send(recipient, payload);
+        }
         if !self.unsent.is_empty() {
             outputs.set_timer(PIECES, Span(0));
         }

@@ -17,7 +17,9 @@ pub fn assert_both_forms<M: Message + PartialEq>(samples: &[M]) -> String {
     kinds.dedup();
     assert_eq!(kinds, M::kinds(), "of each type a message, in this order");
     assert!(M::decode("nonsense", "{}").is_none());
-    samples.iter().for_each(assert_binary);
+    for sample in samples.iter() {
+        assert_binary(sample);
+    }
     samples.iter().map(|message| assert_json(message) + "\n").collect()
 }
 

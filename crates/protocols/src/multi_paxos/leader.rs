@@ -149,7 +149,10 @@ impl PaxosLeader {
     /// Handles the acknowledgement of a follower. A follower that is behind gets the next piece only now, so that at
     /// most one piece for each follower is in memory, however long the log is.
     pub fn handle_accepted(&mut self, from: NodeName, accepted: Accepted, log: &ReplicatedLog, outputs: &mut Outputs) {
-        let Some(follower) = self.followers.get_mut(&from).filter(|_| accepted.ballot == self.ballot) else { return };
+        if accepted.ballot != self.ballot {
+            return;
+        }
+        let Some(follower) = self.followers.get_mut(&from) else { return };
         follower.progress.acknowledged = follower.accepted().max(accepted.length);
         (follower.base, follower.is_decide_due) = (None, false);
         if self.revision > Revision::First {

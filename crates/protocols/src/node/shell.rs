@@ -186,10 +186,14 @@ impl Shell {
         let (records, outputs) = outputs.drain_records();
         if let Some(log) = log {
             // The records go into one frame, so a loss of power keeps all of them or none.
-            records.for_each(|record| log.add(record));
+            for record in records {
+                log.add(record);
+            }
             effects.extend(log.append()?.map(NodeOutput::Disk));
         }
-        outputs.for_each(|output| effects.extend(effect_of(output, log.as_ref())));
+        for output in outputs {
+            effects.extend(effect_of(output, log.as_ref()));
+        }
         Ok(())
     }
 

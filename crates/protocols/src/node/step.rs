@@ -149,7 +149,9 @@ impl StepOutput {
             let init_ok = InitOk { in_reply_to: init.msg_id, lockstep: Some(LOCKSTEP), agreement: None, reset: None };
             write_line(lines, name, source, |out| write_json(out, &init_ok));
         }
-        self.effects.iter().for_each(|effect| effect.write(lines, name, &mut bodies));
+        for effect in &self.effects {
+            effect.write(lines, name, &mut bodies);
+        }
         // `Done` owns the changes while it is encoded. The caller needs them afterwards.
         let done = Done { step, state: std::mem::take(&mut self.changes) };
         write_line(lines, name, CLOCK, |out| done.encode(out));

@@ -262,7 +262,9 @@ impl RaftLeader {
     /// Sends the next heartbeat, unless no majority has answered since the last check.
     pub fn beat(&mut self, log: &RaftLog, outputs: &mut Outputs) -> HeartbeatResult {
         self.send_due_commits(log, outputs);
-        self.followers.values_mut().for_each(RaftFollower::end_round);
+        for follower in self.followers.values_mut() {
+            follower.end_round();
+        }
         self.heartbeats_left -= 1;
         if self.heartbeats_left == 0 {
             self.heartbeats_left = self.heartbeats_in_a_check;

@@ -24,9 +24,9 @@ impl ReportedStatus {
     pub fn add_changes(&mut self, now: Self, changes: StateChange) -> StateChange {
         let before = std::mem::replace(self, now);
         StateChange {
-            role: now.role.filter(|_| now.role != before.role),
-            term: now.term.filter(|_| now.term != before.term),
-            queued: now.queued.filter(|_| now.queued != before.queued),
+            role: if now.role != before.role { now.role } else { None },
+            term: if now.term != before.term { now.term } else { None },
+            queued: if now.queued != before.queued { now.queued } else { None },
             ..changes
         }
     }

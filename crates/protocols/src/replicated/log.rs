@@ -151,7 +151,9 @@ impl ReplicatedLog {
     fn truncate(&mut self, length: u64) -> Vec<Rc<Block>> {
         let removed = self.chain.truncate(length);
         // `replace_after` removes no decided block, so the table can still roll back every request.
-        removed.iter().for_each(|_| self.requests.remove_last());
+        for _ in removed.iter() {
+            self.requests.remove_last();
+        }
         removed
     }
 

@@ -120,7 +120,7 @@ impl RunningServer {
 
     /// Prints for which servers this one waits, as long as the cluster is not founded.
     pub(super) fn remark_missing_founders(&self) {
-        let Some(founders) = self.founders.as_ref().filter(|_| self.engine.is_none()) else { return };
+        let (Some(founders), None) = (&self.founders, &self.engine) else { return };
         let missing = servers_in_words(&founders.missing());
         (self.remarks)(&match founders.quorum {
             Quorum::All => format!("waiting for {missing}: all servers must be connected to bootstrap the cluster"),

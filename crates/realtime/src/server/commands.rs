@@ -123,7 +123,7 @@ impl RunningServer {
             is_cut: self.peers.is_cut(server),
             is_founded: self.engine.is_some(),
             // Only the role of this server is known here. Another server that cannot lead ignores the request.
-            role: self.state.role.filter(|_| is_own),
+            role: if is_own { self.state.role } else { None },
         };
         let objection = nominee.objection(self.options.protocol);
         match objection {

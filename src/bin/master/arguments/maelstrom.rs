@@ -233,8 +233,10 @@ fn availability(text: &str) -> Result<String, String> {
     let places = text.find('.').map_or(text.len(), |point| text.len().min(point + 4));
     let (kept, more) = text.split_at_checked(places).unwrap_or((text, ""));
     let is_number = more.bytes().all(|byte| byte.is_ascii_digit());
-    let part =
-        thousandths(kept).ok().filter(|_| is_number).map(|part| part + u64::from(more.contains(|digit| digit != '0')));
+    let part = match thousandths(kept) {
+        Ok(part) if is_number => Some(part + u64::from(more.contains(|digit| digit != '0'))),
+        _ => None,
+    };
     let part = part.filter(|part| *part <= 1_000).map(|part| decimal(part, 3));
     part.ok_or_else(|| "expected a number from 0 to 1, or `total`".to_owned())
 }

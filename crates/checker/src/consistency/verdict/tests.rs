@@ -399,7 +399,9 @@ fn sequential_consistency_is_what_trying_every_order_finds() {
         };
         operations.retain(|operation| !is_over(operation));
         let mut processes: BTreeMap<&str, Vec<CheckedOperation>> = BTreeMap::new();
-        operations.iter().for_each(|one| processes.entry(&one.process).or_default().push(one.clone()));
+        for one in operations.iter() {
+            processes.entry(&one.process).or_default().push(one.clone());
+        }
         let expected = has_an_order(&processes.into_values().collect::<Vec<_>>(), &BTreeMap::new());
         let judged = |guarantee| {
             let question = Question { guarantee, ..Question::default() };
@@ -446,7 +448,9 @@ fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
         let (mut held, count) = (0, 10_000 / test_series::one_of(10) as u32);
         for _ in 0..count {
             let mut changes: Vec<_> = ["a", "ba", "c", "dd"].map(str::to_owned).to_vec();
-            (1..changes.len()).for_each(|index| changes.swap(index, dice.index(index + 1)));
+            for index in 1..changes.len() {
+                changes.swap(index, dice.index(index + 1));
+            }
             let mut operations = Vec::new();
             for number in 0..7_u64 {
                 let is_change = usize::try_from(number).is_ok_and(|number| number < changes.len());

@@ -150,7 +150,9 @@ impl<'o> Observations<'o> {
             transaction.steps.iter().enumerate().rev().filter(|(_, one)| !one.is_read)
         {
             let is_final = keys.insert(*key);
-            values.iter().for_each(|value| self.found[*value].write = Some(Write { writer, step, is_final }));
+            for value in values.iter() {
+                self.found[*value].write = Some(Write { writer, step, is_final });
+            }
         }
     }
 
@@ -193,7 +195,9 @@ impl<'o> Observations<'o> {
         let has_effect = self.with_effect(&reads);
         // What an aborted transaction wrote was there for a while, but has no place among the versions.
         let is_there = |value: &usize| self.writer(*value).is_some_and(|writer| has_effect[writer]);
-        reads.iter_mut().for_each(|read| read.values.retain(is_there));
+        for read in reads.iter_mut() {
+            read.values.retain(is_there);
+        }
         let mut readers: BTreeMap<(usize, Version), Vec<usize>> = BTreeMap::new();
         for read in &reads {
             let readers = readers.entry((read.key, read.version())).or_default();
@@ -340,7 +344,9 @@ impl<'o> Observations<'o> {
         let mut has_effect: Vec<_> = self.transactions.iter().map(|one| one.fate == Fate::Committed).collect();
         if self.level.forbids_dirty_reads() {
             let writers = reads.iter().flat_map(|read| &read.values).filter_map(|value| self.writer(*value));
-            writers.for_each(|writer| has_effect[writer] |= self.transactions[writer].fate == Fate::Unknown);
+            for writer in writers {
+                has_effect[writer] |= self.transactions[writer].fate == Fate::Unknown;
+            }
         }
         has_effect
     }

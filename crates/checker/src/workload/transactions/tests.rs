@@ -10,11 +10,10 @@ use crate::workload::Topology;
 /// Returns a transaction that a client asked for, with the positions of its begin and its end in the history.
 pub(super) fn call(txn: &Json, begun: u64, ended: u64, outcome: CallOutcome) -> Call {
     let moment = |number: u64| Moment { number, at: Time(number) };
-    let ends = (NodeName::client(1), NodeName::node(0));
     Call {
         ended: Some(moment(ended)),
         outcome,
-        ..Call::of_message(ends, json!({"type": "txn", "txn": txn}), moment(begun))
+        ..Call::of_message(NodeName::client(1), NodeName::node(0), json!({"type": "txn", "txn": txn}), moment(begun))
     }
 }
 

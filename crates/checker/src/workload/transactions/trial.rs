@@ -117,7 +117,9 @@ fn may_commit(order: &[&Transaction], values: Values, level: IsolationLevel) -> 
             return false;
         }
         let mut state = states[place].clone();
-        transaction.steps.iter().filter(|step| !step.is_read).for_each(|step| write(&mut state, values, step));
+        for step in transaction.steps.iter().filter(|step| !step.is_read) {
+            write(&mut state, values, step);
+        }
         states.push(state);
     }
     true
@@ -235,7 +237,9 @@ fn history(dice: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transa
     let is_weak = level < IsolationLevel::SnapshotIsolation;
     let (count, most_writes) = if is_weak { (2 + dice.index(3), 4) } else { (2 + dice.index(4), 8) };
     let mut times: Vec<u64> = (1..=2 * count as u64).collect();
-    (1..times.len()).for_each(|at| times.swap(at, dice.index(at + 1)));
+    for at in 1..times.len() {
+        times.swap(at, dice.index(at + 1));
+    }
     let (is_serial, slips) = (dice.below(2) == 0, dice.below(3));
     let mut states = vec![State::default()];
     let mut written = State::default();
@@ -273,7 +277,9 @@ fn history(dice: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transa
         let Step { is_read, key, values: found } = &mut steps[step];
         if *is_read {
             let mut others = written[*key].clone();
-            (1..others.len()).for_each(|at| others.swap(at, dice.index(at + 1)));
+            for at in 1..others.len() {
+                others.swap(at, dice.index(at + 1));
+            }
             others.truncate(if values == Values::Lists { dice.index(others.len() + 1) } else { dice.index(2) });
             // Nobody writes this value.
             *found = if dice.below(10) == 0 { vec![99] } else { others };

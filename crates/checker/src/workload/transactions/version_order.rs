@@ -57,7 +57,10 @@ impl Conflict {
     /// Drops the conflicts that are more than `levels` below this one.
     fn pruned(mut self, levels: usize) -> Self {
         for case in self.cases.iter_mut() {
-            case.conflict = case.conflict.take().filter(|_| levels > 0).map(|conflict| conflict.pruned(levels - 1));
+            case.conflict = match case.conflict.take() {
+                Some(conflict) if levels > 0 => Some(conflict.pruned(levels - 1)),
+                _ => None,
+            };
         }
         self
     }
@@ -139,7 +142,9 @@ impl Decisions<'_> {
             keys.iter().enumerate().flat_map(|(key, open)| open.writers.iter().map(move |one| (key, one)))
         {
             let transactions = std::iter::once(&writer.transaction).chain(&writer.readers);
-            transactions.for_each(|transaction| keys_of[*transaction].push(key));
+            for transaction in transactions {
+                keys_of[*transaction].push(key);
+            }
         }
         // The writers of each key with their places. A decision moves few of them, so the next sort is cheap.
         let mut orders: Vec<Vec<_>> =
@@ -147,7 +152,9 @@ impl Decisions<'_> {
         let mut unchecked: BTreeSet<usize> = (0..keys.len()).collect();
         while let Some(key) = unchecked.pop_first() {
             let order = &mut orders[key];
-            order.iter_mut().for_each(|(place, writer)| *place = self.graph.place(writer.transaction));
+            for (place, writer) in order.iter_mut() {
+                *place = self.graph.place(writer.transaction);
+            }
             order.sort_by_key(|(place, _)| *place);
             self.graph.steps += order.len() as u64;
             // A sort for each decision would take quadratic time for a key with many writers.
@@ -391,7 +398,9 @@ impl Graph {
             }
             let mut places: Vec<_> = nodes.iter().map(|node| self.places[*node]).collect();
             places.sort_unstable();
-            nodes.iter().zip(places).for_each(|(node, place)| self.places[*node] = place);
+            for (node, place) in nodes.iter().zip(places) {
+                self.places[*node] = place;
+            }
             self.moved.extend(nodes);
         }
         self.after[from].push(edge);

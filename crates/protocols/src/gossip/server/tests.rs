@@ -490,7 +490,9 @@ fn stores_of_several_pieces_are_gathered_and_spread_along_a_line() {
     }
     assert!(network.wakes > 0, "the root's report took several steps");
     assert!(network.pieces > 2 * 2 * 8, "each way on each link took several pieces, all together {}", network.pieces);
-    network.servers.values().for_each(|server| assert!(server.chain().len() >= store.len()));
+    for server in network.servers.values() {
+        assert!(server.chain().len() >= store.len());
+    }
 }
 
 /// An event in a history of three servers.

@@ -166,7 +166,9 @@ fn with_blocks(accept: &Accept, change: impl Fn(Block) -> Block) -> PaxosMessage
 fn skip_read_confirmation(server: &mut PaxosServer) {
     if let PaxosRole::Leader(leader) = &mut server.role {
         // No question of the leader has a greater number than this.
-        server.members.others.iter().for_each(|&other| leader.confirmations.echo(other, u64::MAX));
+        for &other in &server.members.others {
+            leader.confirmations.echo(other, u64::MAX);
+        }
     }
 }
 

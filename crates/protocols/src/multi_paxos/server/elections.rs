@@ -85,7 +85,7 @@ impl PaxosServer {
     /// Returns whether the leader has answered in this round that it still leads. Always false at the leader itself and
     /// at a learner.
     fn has_heard_leader(&self) -> bool {
-        let leader = self.election.leader().filter(|_| !self.is_learner);
+        let leader = if self.is_learner { None } else { self.election.leader() };
         let heard = leader.and_then(|leader| self.heard.get(&leader.server));
         heard.is_some_and(|heard| heard.is_voter && heard.is_candidate && Some(heard.ballot) == leader)
     }
@@ -197,7 +197,7 @@ impl PaxosServer {
         }
         let (from, extent) = preparation.best(name);
         if from == name {
-            return self.become_leader((name, extent), own.length, &[], outputs);
+            return self.become_leader(name, extent, own.length, &[], outputs);
         }
         // Of logs of two leaders only the decided prefix is certain to be equal.
         let skip = if own.is_part_of_one_log_with(&extent) { own.length } else { own.decided };
@@ -260,7 +260,7 @@ impl PaxosServer {
             self.leave_elections();
             return Ok(());
         }
-        self.become_leader((from, extent), decided, new, outputs)
+        self.become_leader(from, extent, decided, new, outputs)
     }
 
     /// Makes this server a learner, because a majority contradicts the blocks that it has decided. A disk has lost
@@ -274,7 +274,8 @@ impl PaxosServer {
     /// Becomes the leader with the log of `from`, which has `blocks` after the first `skip`.
     fn become_leader(
         &mut self,
-        (from, adopted): (NodeName, AcceptedExtent),
+        from: NodeName,
+        adopted: AcceptedExtent,
         skip: u64,
         blocks: &[Rc<Block>],
         outputs: &mut Outputs,
@@ -331,7 +332,9 @@ impl PaxosServer {
         }
         // A server that sends no more of its log may be gone. The promises of another majority suffice.
         let from = adoption.from;
-        if let Some(adoption) = preparation.adoption.take().filter(|_| self.revision > Revision::First) {
+        if let Some(adoption) = preparation.adoption.take()
+            && self.revision > Revision::First
+        {
             preparation.suspended.insert(from, Adoption { come_before: None, ..adoption });
         }
         self.give_up_adoption(from, outputs)

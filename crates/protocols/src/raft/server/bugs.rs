@@ -277,7 +277,9 @@ fn commit_entries_of_any_term(server: &mut RaftServer, outputs: &mut Outputs) {
 fn skip_read_confirmation(server: &mut RaftServer) {
     if let RaftRole::Leader(leader) = &mut server.role {
         // No question of the leader has a greater number than this.
-        server.members.others.iter().for_each(|&other| leader.confirmations.echo(other, u64::MAX));
+        for &other in &server.members.others {
+            leader.confirmations.echo(other, u64::MAX);
+        }
     }
 }
 

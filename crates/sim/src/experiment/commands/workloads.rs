@@ -303,7 +303,7 @@ fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<
     let answer = await_answer(experiment, client, msg_id)?;
     let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
     let outcome = CallOutcome::of_message(answer.clone());
-    let call = Call { event, ended, outcome, ..Call::of_message((client, server), request.clone(), begun) };
+    let call = Call { event, ended, outcome, ..Call::of_message(client, server, request.clone(), begun) };
     experiment.workloads.other_calls.push(call);
     Ok(answer)
 }

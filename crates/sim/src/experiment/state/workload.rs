@@ -297,7 +297,7 @@ impl WorkloadRun {
         self.operations.push(Call {
             is_last,
             event: cluster.next_event(),
-            ..Call::of_message((name, server), request, begun)
+            ..Call::of_message(name, server, request, begun)
         });
         let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
         let client_node = client.checked_rem(self.client_nodes.len()).map(|index| self.client_nodes[index]);
