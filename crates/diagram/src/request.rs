@@ -37,7 +37,11 @@ impl DrawnRequest {
     pub(super) fn key(&self) -> String {
         match self {
             Self::Store(operation) => operation.key().canonical().to_string(),
-            Self::Message { fields, .. } => fields.first().map(|(_, value)| value.clone()).unwrap_or_default(),
+            Self::Message { fields, .. } => {
+                // Other requests, such as `add element=3`, are about their only value.
+                let field = fields.iter().find(|(name, _)| name == "key").or(fields.first());
+                field.map(|(_, value)| value.clone()).unwrap_or_default()
+            }
             // As in `redis-cli get x`.
             Self::Exec(command) => command.rsplit([' ', '=']).next().unwrap_or_default().to_owned(),
         }
@@ -73,5 +77,19 @@ impl fmt::Display for DrawnRequest {
             }
             Self::Exec(command) => write!(formatter, "exec {command}"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_key_of_a_compare_and_set_is_not_its_first_field() {
+        let fields = [("from", "1"), ("key", "7"), ("to", "2")].map(|(name, value)| (name.into(), value.into()));
+        let request = DrawnRequest::Message { kind: "cas".to_owned(), fields: fields.into() };
+        assert_eq!(request.to_string(), "cas from=1 key=7 to=2");
+        assert_eq!(request.key(), "7");
+        assert_eq!(request.values(), ["7", "2"]);
     }
 }
