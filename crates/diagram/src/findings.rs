@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, Time, counted};
+use splitbrain_core::base::{NodeName, Time, counted, listed};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem, WriteConflict};
 
@@ -63,12 +63,11 @@ impl DrawnFinding {
             }
             (Some(Exhibit::Register { .. }), Some(operation)) => format!("not linearizable: {}", operation.in_words()),
             (Some(Exhibit::Elements { lost, more, .. }), _) if !lost.is_empty() => {
-                let lacking: Vec<_> = lost[0].lacking.iter().map(ToString::to_string).collect();
                 let count = counted((lost.len() + more) as u64, "element");
                 format!(
                     "{count} missing at the end; the first is {}, missing from {}{}",
                     lost[0].element,
-                    lacking.join(", "),
+                    listed(&lost[0].lacking),
                     self.deaths_since(diagram, &lost[0]).unwrap_or_default()
                 )
             }
@@ -109,7 +108,7 @@ impl DrawnFinding {
                 ("crashed", _) => "crashed",
                 _ => "exited",
             };
-            format!("{} {verb}", nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
+            format!("{} {verb}", listed(nodes.iter()))
         };
         let clauses: Vec<_> = dead.iter().map(clause).collect();
         (!clauses.is_empty()).then(|| format!("; {} after it was added", clauses.join(" and ")))

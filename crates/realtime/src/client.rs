@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
+use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits, listed};
 use splitbrain_core::machine::{AnyInput, Payload, Setup};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
@@ -487,8 +487,7 @@ impl Client {
             if let Some(refusal) = self.peers.refusal() {
                 return refusal.to_owned();
             }
-            let addresses: Vec<_> = cluster.addresses.values().map(ToString::to_string).collect();
-            return format!("no server is reachable at {}", addresses.join(", "));
+            return format!("no server is reachable at {}", listed(cluster.addresses.values()));
         };
         let name = server.in_words();
         let leader = self.statuses.iter().find(|(_, status)| status.role == Some(ServerRole::Leader));

@@ -20,7 +20,7 @@ use std::path::Path;
 
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::input_text::{decode, typed};
-use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::base::{NodeName, limits, listed};
 use splitbrain_protocols::node::DEFAULT_CLUSTER;
 
 /// The servers of a cluster.
@@ -218,8 +218,7 @@ impl Display for ServerAddress {
 /// Writes the numbers of servers as `1, 2, 3`.
 #[must_use]
 pub fn numbers(servers: &[NodeName]) -> String {
-    let numbers: Vec<_> = servers.iter().map(|server| server.number.to_string()).collect();
-    numbers.join(", ")
+    listed(servers.iter().map(|server| server.number.to_string()))
 }
 
 /// Returns servers as they stand in a sentence: `server 1`, or `servers 1, 2`.

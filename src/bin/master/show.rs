@@ -9,7 +9,7 @@ use splitbrain_console::colour::{has_colours, standard_error};
 use splitbrain_console::width;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
-use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
+use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict, listed};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
@@ -381,10 +381,9 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
     }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
-        let known: Vec<_> = diagram.nodes.iter().map(ToString::to_string).collect();
         return Err(Failure::Mistake(format!(
             "error: --node: unknown node {node}; the nodes are {}",
-            known.join(", ")
+            listed(&diagram.nodes)
         )));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();

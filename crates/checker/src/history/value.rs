@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
+use splitbrain_core::base::listed;
 
 use crate::history::edn::{Edn, EdnError, Reader};
 use crate::history::token::{self, Scalar};
@@ -111,8 +112,7 @@ fn map<'t>(at: &'t str, entries: &[(Edn<'t>, Edn<'t>)], namespace: Option<&str>)
         }
         sorted.insert(key, as_edn(&value.as_json()?));
     }
-    let entries: Vec<_> = sorted.iter().map(|(key, value)| format!("{key} {value}")).collect();
-    Ok(literal(&format!("{{{}}}", entries.join(", "))))
+    Ok(literal(&format!("{{{}}}", listed(sorted.iter().map(|(key, value)| format!("{key} {value}"))))))
 }
 
 fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, counted};
+use splitbrain_core::base::{Dice, counted, listed};
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
 
@@ -230,7 +230,7 @@ fn unread_keys(keys: &[u64], operations: &[Call]) -> Option<String> {
 /// Returns `s1, s3`.
 fn servers_of<'c>(reads: impl Iterator<Item = &'c Call>) -> String {
     let servers: BTreeSet<_> = reads.map(Call::asked).collect();
-    servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    listed(servers.iter())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::{Dice, listed};
 use splitbrain_core::trace::Problem;
 
 use crate::history::Call;
@@ -160,7 +160,7 @@ impl Workload for Logs {
         let (mut lost, mut unobserved) = (0, 0);
         for (key, log) in &logs {
             let (passed, gone) = (log.passed_over(), log.gone_in_the_end());
-            let offsets = |of: &BTreeSet<u64>| of.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            let offsets = |of: &BTreeSet<u64>| listed(of.iter());
             if !passed.is_empty() {
                 let offsets = offsets(&passed);
                 let text = format!("lost writes in log {key}: polls skipped these offsets: {offsets}");

@@ -34,6 +34,6 @@ pub use outside::OutsideService;
 pub use server_port::ServerPort;
 pub use shard::{Shard, ShardError};
 pub use shell_command::{ShellCommand, shell_word};
-pub use text::{beginning, counted, decimal, grouped, is_printable, parse_decimal, whole_number};
+pub use text::{beginning, counted, decimal, grouped, is_printable, listed, parse_decimal, whole_number};
 pub use time::{NotASpan, Span, Time};
 pub use verdict::{SystemError, Verdict};

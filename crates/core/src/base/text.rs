@@ -67,6 +67,11 @@ pub fn is_printable(letter: char) -> bool {
     !letter.is_control() && !is_unseen && (letter == ' ' || !letter.is_whitespace())
 }
 
+/// Returns the items, separated by commas. Frozen texts depend on this form.
+pub fn listed(items: impl IntoIterator<Item: ToString>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,7 @@
 //! The failures that commands report. Never change a `frozen` text: after `!` it goes into the transcript of a run that
 //! passes, and the identifier of a failure is derived from it.
 
-use crate::base::{NodeName, Span, Time};
-use crate::wording::listed;
+use crate::base::{NodeName, Span, Time, listed};
 
 two_texts! {
     /// A failure of a command, other than a violation that `verify` or a workload finds.

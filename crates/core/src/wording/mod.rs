@@ -50,8 +50,3 @@ pub use failures::{
     CommandFailure, Disagreement, identifier_of, identifies_exit, identifies_unready_server, log_in_words,
 };
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};
-
-/// Returns the items, separated by commas. Frozen texts depend on this form.
-fn listed(items: &[impl ToString]) -> String {
-    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-}

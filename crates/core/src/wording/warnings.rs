@@ -1,8 +1,7 @@
 //! The warnings of a run. Never change a `frozen` text: the golden files of users contain it.
 
-use crate::base::{NodeName, Span, Time};
+use crate::base::{NodeName, Span, Time, listed};
 use crate::gap::GapKind;
-use crate::wording::listed;
 
 two_texts! {
     /// A warning of a run. A command that is not executed gives one too.
