@@ -38,7 +38,7 @@ impl ScriptRun {
                 let text = "the run diverged when it was repeated for the diagram: a server is not deterministic";
                 (diagram.failed_test, diagram.missing) = (Some(text.to_owned()), Some(text.to_owned()));
             }
-            // The trace lacks the reason if the script has a mistake, or if the run is too long.
+            // The trace lacks the reason if the script has an error, or if the run is too long.
             Ok(outcome) if outcome.verdict > Verdict::Undecided => {
                 let reason = outcome.reported.lines().find(|line| !line.starts_with("warning"));
                 diagram.failed_test = reason.map(str::to_owned);
@@ -67,7 +67,7 @@ impl ScriptRun {
     }
 }
 
-/// A trace in memory that drops all lines behind [`MAX_TRACE_BYTES`]. Each write is a whole line.
+/// A trace in memory that drops all lines after [`MAX_TRACE_BYTES`]. Each write is a whole line.
 struct BoundedTrace(Memory);
 
 impl Write for BoundedTrace {

@@ -1,7 +1,7 @@
 //! splitbrain as a library: runs a script in the memory of the program, and returns the results as values.
 //!
 //! [`run`] uses the built-in protocols, and [`Cluster`] a [`Machine`](splitbrain_core::machine::Machine) of your own. Both take
-//! scripts in lines and in YAML, and return an [`Outcome`], whose parts a test can compare with goldens:
+//! scripts in lines and in YAML, and return an [`Outcome`], whose parts a test can compare with golden files:
 //!
 //! ```
 //! let outcome = splitbrain::run("cluster servers=3 clients=1\nput c1 x 1\nget c1 x\n", &Default::default());

@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::library::Outcome;
 
-/// The name in mistakes and warnings of a script that has no name.
+/// The name in errors and warnings of a script that has no name.
 const NAME: &str = "script";
 
 /// The options of a run. By default the script decides.
@@ -34,7 +34,7 @@ pub struct Options {
 
 /// Runs a script, in lines or in YAML, with all nodes in the memory of this program.
 ///
-/// A script with mistakes is not started: the outcome has the verdict [`Verdict::Mistake`], and all mistakes are
+/// A script with errors is not started: the outcome has the verdict [`Verdict::Mistake`], and all errors are
 /// reported.
 ///
 /// ```
@@ -85,12 +85,12 @@ impl ScriptRun {
         let observers = ServerInvariant::watch(&self.invariants, broken).into_iter().chain(observer);
         match read(self.name(), &self.script, self.options.protocol) {
             Ok(script) => carried_out(&script, self, observers),
-            Err(mistakes) => Outcome {
+            Err(errors) => Outcome {
                 verdict: Verdict::Mistake,
                 printed: String::new(),
                 transcript: String::new(),
                 snapshots: BTreeMap::new(),
-                reported: format!("{mistakes}\n"),
+                reported: format!("{errors}\n"),
                 gaps: Vec::new(),
                 source: DrawingSource::default(),
             },
@@ -98,17 +98,17 @@ impl ScriptRun {
     }
 }
 
-/// Parses a script. Returns its mistakes if there are any, or if it would start a process.
+/// Parses a script. Returns its errors if there are any, or if it would start a process.
 fn read(name: &str, text: &str, protocol: Option<&'static Protocol>) -> Result<Script, DiagnosticReport> {
     let source = Source::from_bytes(name, text.as_bytes().to_vec())?;
     parse_checked(&source, |statements| {
-        let mut mistakes = check(statements, protocol);
-        mistakes.extend(own_program(statements).map(starts_a_process));
-        mistakes
+        let mut errors = check(statements, protocol);
+        errors.extend(own_program(statements).map(starts_a_process));
+        errors
     })
 }
 
-/// Returns the mistake that a script starts a process, which a run in memory cannot do.
+/// Returns the error that a script starts a process, which a run in memory cannot do.
 fn starts_a_process(statement: &Statement) -> Diagnostic {
     Diagnostic::new("`run` starts a process, which an in-memory run cannot do", statement.place)
         .label("not supported in an in-memory run")

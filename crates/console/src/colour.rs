@@ -55,7 +55,7 @@ pub fn prompt(prompt: &str) -> String {
     painted(GOOD.bold(), prompt)
 }
 
-/// Colours a line of a message on standard error, such as a mistake, a warning or a finding.
+/// Colours a line of a message on standard error, such as an error, a warning or a finding.
 #[must_use]
 pub fn message_line(line: &str) -> String {
     let kind = line.split_once(':').and_then(|(kind, rest)| {
@@ -65,7 +65,7 @@ pub fn message_line(line: &str) -> String {
     kind.or_else(|| drawn_line(line)).unwrap_or_else(|| line.to_owned())
 }
 
-/// Colours a line of a mistake that is shown with its script: the place, the line of the script, the marks below it, or
+/// Colours a line of an error that is shown with its script: the place, the line of the script, the marks below it, or
 /// a hint. Returns `None` for other lines.
 fn drawn_line(line: &str) -> Option<String> {
     if line.trim_start().starts_with("--> ") {
@@ -74,9 +74,9 @@ fn drawn_line(line: &str) -> Option<String> {
     if let Some((before, help)) = line.split_once("= help:") {
         return before.trim().is_empty().then(|| format!("{before}{}{help}", painted(HELP, "= help:")));
     }
-    // A line of the script has its number before the bar, and a line of marks has only blanks there.
+    // A line of the script has its number before the bar, and a line of marks has only spaces there.
     let (number, rest) = line.split_once(" |")?;
-    let is_margin = number.trim().chars().all(|letter| letter.is_ascii_digit());
+    let is_margin = number.trim().chars().all(|c| c.is_ascii_digit());
     let marks = rest.len() - rest.trim_start().len();
     let rest = if rest[marks..].starts_with('^') {
         format!("{}{}", &rest[..marks], painted(BAD, &rest[marks..]))
@@ -138,7 +138,7 @@ pub fn with_suggestion(mut error: clap::Error) -> clap::Error {
     error
 }
 
-/// Prints a mistake on the command line as other errors are, or the help that was asked for, and exits.
+/// Prints an error on the command line as other errors are, or the help that was asked for, and exits.
 pub fn exit_with(error: &clap::Error) -> ! {
     if !error.use_stderr() {
         error.exit();

@@ -26,7 +26,7 @@ use splitbrain_script::LineCompletion;
 use crate::colour;
 use crate::key_relay::KeyRelay;
 
-/// The text that is shown behind a line dropped with ^C, outside of a block and within one.
+/// The text that is shown after a line dropped with ^C, outside of a block and within one.
 const DROPPED: &str = "^C  (press Ctrl-D or type `exit` to quit)";
 const DROPPED_IN_BLOCK: &str = "^C  (Ctrl-C on an empty line discards the block)";
 
@@ -117,7 +117,7 @@ impl LineEditor {
     /// Opens the terminal. `history` is the name of the program, from which the name of the history file is made.
     /// `when_shown` is called whenever a line is about to be shown.
     pub(super) fn open(typing: &Typing, history: &str, when_shown: impl Fn() + Send + 'static) -> io::Result<Self> {
-        // Without bracketed paste, each pasted line is carried out at its end, as if it had been typed.
+        // Without bracketed paste, each pasted line is executed at its end, as if it had been typed.
         let config = Config::builder()
             .bracketed_paste(false)
             .completion_type(CompletionType::List)
@@ -192,7 +192,7 @@ impl LineEditor {
     }
 }
 
-/// Returns the path of a history file, and creates its folder.
+/// Returns the path of a history file, and creates its directory.
 fn history_file(name: &str) -> Option<PathBuf> {
     let folder = |variable: &str| std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
     let state = folder("XDG_STATE_HOME").or_else(|| Some(folder("HOME")?.join(".local/state")))?;
@@ -249,9 +249,9 @@ impl Completer for TypingHelper {
     fn complete(&self, line: &str, position: usize, _context: &Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
         let LineCompletion { start, words } = (self.typing.state().complete)(&line[..position]);
         let pair = |word: String| {
-            // A value follows `servers=` without a blank.
-            let blank = if word.ends_with('=') { "" } else { " " };
-            Pair { replacement: format!("{word}{blank}"), display: word }
+            // A value follows `servers=` without a space.
+            let space = if word.ends_with('=') { "" } else { " " };
+            Pair { replacement: format!("{word}{space}"), display: word }
         };
         Ok((start, words.into_iter().map(pair).collect()))
     }
@@ -264,7 +264,7 @@ impl Highlighter for TypingHelper {
     }
 }
 impl Validator for TypingHelper {
-    /// Accepts every line. The returned text is shown behind a dropped line.
+    /// Accepts every line. The returned text is shown after a dropped line.
     fn validate(&self, _context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         // The editor restores the terminal's mode next.
         self.relay.stop()?;

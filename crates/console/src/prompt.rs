@@ -1,13 +1,13 @@
 //! The prompt of `master`: runs commands of scripts while they are typed.
 //!
-//! 1. A line with a mistake is explained, and not run.
+//! 1. A line with an error is explained, and not run.
 //! 2. Each command is answered in a line or two, or with its whole transcript after `verbose on`.
 //! 3. Standard output gets only what commands print, or the transcript. The prompt and the answers go to the terminal.
 //! 4. The run ends with `exit`, at the end of the input, at a signal, and at two ^C on an empty line. ^C on any other
-//!    line drops that line. ^C on an empty line in a block drops the block, of which nothing has been carried out: a block
+//!    line drops that line. ^C on an empty line in a block drops the block, of which nothing has been executed: a block
 //!    runs when its end is typed.
 //! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
-//!    that has passed. Behind any other command it has a comment that it does not repeat the run.
+//!    that has passed. After any other command it has a comment that it does not repeat the run.
 //! 6. Under consensus, the first joins run together before the next other command, so that each server knows all members.
 
 use std::cell::Cell;
@@ -32,7 +32,7 @@ use crate::editor::{OpenLines, Typing};
 use crate::input::{ConsoleInput, InputLines, OpenedInput};
 use crate::prose::fitted;
 
-/// The name of the source in mistakes and warnings.
+/// The name of the source in errors and warnings.
 const NAME: &str = "prompt";
 /// The prompts outside of a block and within one.
 const PROMPT: &str = "> ";
@@ -130,7 +130,7 @@ impl Write for OutputInForm {
     }
 }
 
-/// A block without an end. Its commands are carried out and its lines are saved when the end is typed, unless the block
+/// A block without an end. Its commands are executed and its lines are saved when the end is typed, unless the block
 /// is dropped.
 struct OpenBlock {
     /// The state of the parser before the first line of the block.
@@ -257,14 +257,14 @@ impl Session {
         self.typing.complete_by(move |line| complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys)));
     }
 
-    /// Handles a line: runs its command, adds the command to the open block, or explains its mistakes.
+    /// Handles a line: runs its command, adds the command to the open block, or explains its errors.
     fn take(&mut self, line: &str) -> Result<(), RunError> {
         self.source.push_line(line);
         self.lines += 1;
         if self.take_own(&typed(line))? {
             return Ok(self.keep_as_comment(line)?);
         }
-        // A line with a mistake must not change the parser: it may have begun or ended a block.
+        // A line with an error must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
         let parsed = self.parser.parse_line(self.lines, line);
         self.runner.report_gaps(self.parser.take_warnings().gaps())?;
@@ -291,9 +291,9 @@ impl Session {
                 self.carry_out(line, statement)?;
                 self.answer()
             }
-            Err(mistakes) => {
+            Err(errors) => {
                 self.parser = before;
-                self.refuse(line, mistakes)
+                self.refuse(line, errors)
             }
         }
     }
@@ -340,7 +340,7 @@ impl Session {
         self.say("the block was discarded; none of its commands were run")
     }
 
-    /// Carries out a line that is not a command of scripts, such as `help`. Returns false if it is not such a line.
+    /// Executes a line that is not a command of scripts, such as `help`. Returns false if it is not such a line.
     fn take_own(&self, line: &str) -> Result<bool, SystemError> {
         if let Some(topic) = help_topic(line) {
             self.help(topic)?;
@@ -380,10 +380,10 @@ impl Session {
         Ok(())
     }
 
-    /// Explains the mistakes in a line, which is not carried out.
-    fn refuse(&mut self, line: &str, mistakes: Vec<Diagnostic>) -> Result<(), RunError> {
+    /// Explains the errors in a line, which is not executed.
+    fn refuse(&mut self, line: &str, errors: Vec<Diagnostic>) -> Result<(), RunError> {
         self.keep_as_comment(line)?;
-        Ok(self.err.line(DiagnosticReport::gather(&self.source, mistakes).brief())?)
+        Ok(self.err.line(DiagnosticReport::gather(&self.source, errors).brief())?)
     }
 
     /// Explains why a line cannot be read. It counts as an empty line, so that line numbers stay right.
@@ -394,7 +394,7 @@ impl Session {
         Ok(self.err.line(why)?)
     }
 
-    /// Prints a text on the terminal.
+    /// Prints a string on the terminal.
     fn say(&self, text: &str) -> Result<(), SystemError> {
         self.terminal.line(fitted(text, &io::stdout()))?;
         self.terminal.flush()

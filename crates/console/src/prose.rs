@@ -18,7 +18,7 @@ pub fn fitted(text: &str, stream: &impl AsFd) -> String {
 
 fn fitted_line(line: &str, width: usize) -> String {
     if let Some((number, rest)) = line.split_once(" |")
-        && number.trim().chars().all(|letter| letter.is_ascii_digit())
+        && number.trim().chars().all(|c| c.is_ascii_digit())
     {
         // A line of a script has to stay above the marks that point into it.
         if !number.trim().is_empty() {

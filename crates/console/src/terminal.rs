@@ -232,7 +232,7 @@ impl Stream {
         }
     }
 
-    /// Writes a text and its line break at once, so that no other process writes between them.
+    /// Writes a string and its line break at once, so that no other process writes between them.
     fn write(self, text: &str) -> io::Result<()> {
         let mut stream: Box<dyn Write> = match self {
             Self::Out => Box::new(io::stdout().lock()),

@@ -139,7 +139,7 @@ fn arguments(text: &str) -> Vec<String> {
     let text = text.replace("\\n", " ");
     let is_option = |word: &str| word.starts_with('-') && word.parse::<f64>().is_err();
     let words = text.split_whitespace().filter(|word| !is_option(word));
-    let parts = words.flat_map(|word| word.split(|letter: char| !letter.is_alphanumeric() && letter != '-'));
+    let parts = words.flat_map(|word| word.split(|c: char| !c.is_alphanumeric() && c != '-'));
     parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 

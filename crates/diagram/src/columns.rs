@@ -88,7 +88,7 @@ impl View {
     }
 }
 
-/// The meaning of a text, which decides its colour.
+/// The meaning of a string, which decides its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     /// Times, timers, control messages, and remarks about lines that are left out.
@@ -123,7 +123,7 @@ pub enum DiagramLength {
     Screens,
 }
 
-/// Returns the diagram as text. `paint` colours a text.
+/// Returns the diagram as text. `paint` colours a string.
 #[must_use]
 pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let nodes: Vec<_> = diagram.nodes.iter().copied().filter(|node| view.shows_node(*node)).collect();

@@ -21,7 +21,7 @@ const BEFORE: usize = 8;
 /// The most lines of each run that are shown from the first difference on.
 const AFTER: usize = 400;
 
-/// Returns the lines of two runs side by side. Each run comes with its title, and `paint` colours a text.
+/// Returns the lines of two runs side by side. Each run comes with its title, and `paint` colours a string.
 #[must_use]
 pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let column = (view.width.saturating_sub(3)) / 2;

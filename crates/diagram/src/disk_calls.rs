@@ -78,13 +78,13 @@ pub(super) fn folded(calls: &[&DrawnDiskCall]) -> String {
     format!("io #{from}–{to} {}", sums.into_iter().map(part).collect::<Vec<_>>().join(", "))
 }
 
-/// Returns a text for each loss of a crash.
+/// Returns a string for each loss of a crash.
 pub(super) fn all_losses_in_words(losses: &[DiskLoss]) -> Vec<String> {
     let texts = losses.iter().map(|loss| visible(&format!("✗ lost {loss}")));
     texts.chain(losses.is_empty().then(|| "lost nothing".to_owned())).collect()
 }
 
-/// Returns a text for each of the first losses of a crash, and one for the rest.
+/// Returns a string for each of the first losses of a crash, and one for the rest.
 pub(super) fn losses_in_words(losses: &[DiskLoss]) -> Vec<String> {
     if losses.len() <= LOSS_LINES {
         return all_losses_in_words(losses);

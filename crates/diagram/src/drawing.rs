@@ -18,7 +18,7 @@ use crate::{Diagram, DiagramLength, MAX_PICTURE_HEIGHT, NoteKind, View, page, pa
 /// The width of the text, in characters.
 const WIDTH: usize = 120;
 /// The most characters of a test's name in the name of a file.
-const NAME_LETTERS: usize = 120;
+const NAME_CHARACTERS: usize = 120;
 
 /// The space-time diagram of a run: a line for each node, the messages between them, the faults and the verdict.
 /// Displayed, it is its [text](Self::text).
@@ -108,8 +108,8 @@ impl Drawing {
     fn file_name(&self) -> String {
         // The test harness names each thread after its test.
         let test = thread::current().name().unwrap_or("run").replace("::", "-");
-        let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || "_-".contains(*letter);
-        let test: String = test.chars().filter(is_plain).take(NAME_LETTERS).collect();
+        let is_plain = |c: &char| c.is_ascii_alphanumeric() || "_-".contains(*c);
+        let test: String = test.chars().filter(is_plain).take(NAME_CHARACTERS).collect();
         let commands = self.diagram.notes.iter().filter(|note| note.kind == NoteKind::Command);
         let script = commands.fold(self.title.clone(), |script, command| script + "\n" + &command.text);
         format!("{test}-{:08x}.html", xxh3_64(script.as_bytes()) >> 32)
@@ -122,8 +122,8 @@ impl fmt::Display for Drawing {
     }
 }
 
-/// Returns the folder into which Cargo builds. In a workspace it is not below the working directory of a test, but the
-/// test's program is in it, as `target/debug/deps/NAME`.
+/// Returns the directory into which Cargo builds. In a workspace it is not below the working directory of a test, but
+/// the test's program is in it, as `target/debug/deps/NAME`.
 fn target_folder() -> PathBuf {
     let program = env::current_exe().unwrap_or_default();
     let is_of_cargo = |folder: &&Path| folder.ends_with("deps") || folder.ends_with("examples");

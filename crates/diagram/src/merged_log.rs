@@ -39,7 +39,7 @@ pub(super) enum LogSource {
     Script(usize),
 }
 
-/// Returns the merged log as text. `paint` colours a text.
+/// Returns the merged log as text. `paint` colours a string.
 #[must_use]
 pub fn log_as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let name_width = diagram.nodes.iter().map(|node| node.to_string().len()).fold(2, usize::max);
@@ -152,7 +152,7 @@ fn without_colours(text: &str) -> String {
     let mut parts = text.split("\x1b[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        match part.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == ';').strip_prefix('m') {
+        match part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m') {
             Some(rest) => plain.push_str(rest),
             None => plain.extend(["\x1b[", part]),
         }
@@ -255,7 +255,7 @@ fn script_lines(diagram: &Diagram) -> Vec<LogLine> {
     lines
 }
 
-/// Returns the lines of a text. Consecutive lines that differ at most in the first node that they name become one.
+/// Returns the lines of a string. Consecutive lines that differ at most in the first node that they name become one.
 fn without_repetitions(text: &str, nodes: &[NodeName]) -> Vec<String> {
     let parts = |line: &str| {
         let words: Vec<_> = line.split(' ').collect();

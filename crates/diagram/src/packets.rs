@@ -55,7 +55,7 @@ fn in_words(data: &[u8]) -> String {
         return format!("({} B, HTTP chunk)", data.len());
     }
     let all = String::from_utf8_lossy(data);
-    let is_text = |letter: &char| *letter != '\u{fffd}' && (!letter.is_control() || letter.is_whitespace());
+    let is_text = |c: &char| *c != '\u{fffd}' && (!c.is_control() || c.is_whitespace());
     let text: String = all.chars().take_while(is_text).take(LETTERS).collect();
     let is_whole = text.len() == data.len();
     let is_binary = !is_whole && text.chars().count() < LETTERS;

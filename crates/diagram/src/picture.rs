@@ -31,10 +31,10 @@ const COLUMN: usize = 190;
 const LEAST_WIDTH: usize = 560;
 /// The width of a character, on average.
 const LETTER: usize = 7;
-/// The most characters of a text at a node or an arrow.
+/// The most characters of a string at a node or an arrow.
 const LETTERS: usize = 26;
 /// The most characters of the text of a message that fit between the lines of two nodes.
-const GAP_LETTERS: usize = COLUMN / (LETTER - 1) - 1;
+const GAP_CHARACTERS: usize = COLUMN / (LETTER - 1) - 1;
 /// The most rows of the verdict.
 const VERDICT_ROWS: usize = 4;
 
@@ -91,7 +91,7 @@ pub fn is_far_too_high(mut beginning: Diagram, view: &View) -> bool {
     Layout::of(&beginning, view).height > 2 * MAX_PICTURE_HEIGHT
 }
 
-/// Returns the middle nearest to `x` for a text that crosses no line of a node. `half` is half of its width.
+/// Returns the middle nearest to `x` for a string that crosses no line of a node. `half` is half of its width.
 fn between_lines(x: usize, half: usize) -> usize {
     let left = x - x.saturating_sub(MARGIN + COLUMN / 2) % COLUMN;
     let distance = (half + LETTER).min(COLUMN / 2);
@@ -165,7 +165,7 @@ impl Canvas<'_> {
                 _ => ("message wrong", self.broken_arrow(message), Some("in flight")),
             };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let room = LETTERS.min(GAP_LETTERS.saturating_sub(remark.len()));
+            let room = LETTERS.min(GAP_CHARACTERS.saturating_sub(remark.len()));
             let text = clipped(&body_in_words(&message.kind, &message.body), room) + &remark;
             // A message to several nodes has its text only at one of its lines.
             let name = (message.sent, message.from, text.clone());
@@ -227,7 +227,7 @@ impl Canvas<'_> {
             if last.replace(moment.at) != Some(moment.at) {
                 self.text("time", (4, y + 4), &format!("{}s", decimal(moment.at.0, 6)));
             }
-            let (x, letters) = match node {
+            let (x, chars) = match node {
                 Some(node) => (self.x(node), LETTERS),
                 None => (MARGIN - 8, (self.width - MARGIN) / LETTER),
             };
@@ -235,7 +235,7 @@ impl Canvas<'_> {
                 self.shape(format_args!("<circle cx=\"{x}\" cy=\"{y}\" r=\"3\"/>"));
             }
             for (row, (text, class)) in dot.labels.iter().enumerate() {
-                let (text, y) = (clipped(text, letters), y + 4 + row * TEXT_LINE);
+                let (text, y) = (clipped(text, chars), y + 4 + row * TEXT_LINE);
                 self.taken.push((x, x + 8 + text.chars().count() * LETTER, y));
                 self.text(class, (x + 8, y), &text);
             }

@@ -581,7 +581,7 @@ impl Reader {
     }
 
     /// Records a message that is in no step: the master sends or receives it as a client or a service, or a program that
-    /// runs by the wall clock sends it. A request of a client that the master itself is, is also shown as an operation.
+    /// runs in real time sends it. A request of a client that the master itself is, is also shown as an operation.
     fn read_outside(&mut self, moment: TimePoint, line: &Line<'_>) -> serde_json::Result<()> {
         let (Some((from, to)), Some(body), Some(kind)) = (ends(line), line.body, &line.message_type) else {
             return Ok(());

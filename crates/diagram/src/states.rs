@@ -1,6 +1,6 @@
 //! Finds what servers held during a run. The trace is replayed on new nodes, which are inspected after their steps.
 //!
-//! Deliberately missing: guesses. A part that a server does not show stays unknown. Where a replayed node puts out
+//! Deliberately missing: guesses. A part that a server does not show stays unknown. Where a replayed node emits
 //! other lines than in the trace, the replay ends, and there are no later states.
 
 use std::collections::BTreeMap;

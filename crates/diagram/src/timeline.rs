@@ -23,7 +23,7 @@ const MARKS: usize = 256;
 /// The most texts that are kept of marks that were merged.
 const MARK_TEXTS: usize = 6;
 /// The longest text of a mark, in characters.
-const MARK_LETTERS: usize = 120;
+const MARK_CHARACTERS: usize = 120;
 /// The most rows of faults above the plots.
 const FAULT_ROWS: usize = 3;
 /// The bounds for the number of intervals in a plot. Between them, the number follows [`OPERATIONS_PER_INTERVAL`].
@@ -226,7 +226,7 @@ struct Mark {
 
 impl Mark {
     fn new(from: Time, to: Time, text: &str) -> Self {
-        Self { from, to, texts: vec![beginning(text, MARK_LETTERS)], count: 1 }
+        Self { from, to, texts: vec![beginning(text, MARK_CHARACTERS)], count: 1 }
     }
 
     /// Merges a mark that does not begin earlier into this one.

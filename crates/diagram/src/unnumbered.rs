@@ -1,9 +1,9 @@
 //! Finds the messages of traces without message numbers, which older releases wrote.
 //!
 //! A message that arrives is the oldest one in flight with the same ends, type and body. An event of the network names no
-//! body: it is assigned to the first message of its type that the last step has just put out, and otherwise to the oldest
-//! one. If several messages are alike, the event may be assigned to the wrong one. Messages that waited for a slow disk are shown at the
-//! time of their step.
+//! body: it is assigned to the first message of its type that the last step has just emitted, and otherwise to the
+//! oldest one. If several messages are alike, the event may be assigned to the wrong one. Messages that waited for a
+//! slow disk are shown at the time of their step.
 
 use splitbrain_core::base::{NodeName, Time};
 
@@ -14,7 +14,7 @@ use crate::{DrawnMessage, Fate};
 pub(super) struct UnnumberedMessages {
     /// The messages that have not ended. One that has ended stays until the next search removes it.
     open: Vec<usize>,
-    /// The messages that the last step put out, each with its position among the outputs.
+    /// The messages that the last step emitted, each with its position among the outputs.
     last_outputs: Vec<(usize, usize)>,
 }
 
@@ -24,12 +24,12 @@ impl UnnumberedMessages {
         self.open.push(index);
     }
 
-    /// Notes that a step begins to put out messages.
+    /// Notes that a step begins to emit messages.
     pub fn begin_step(&mut self) {
         self.last_outputs.clear();
     }
 
-    /// Notes that the last message was put out by a step, as one of its outputs.
+    /// Notes that the last message was emitted by a step, as one of its outputs.
     pub fn note_output(&mut self, position: usize) {
         self.last_outputs.extend(self.open.last().map(|index| (*index, position)));
     }

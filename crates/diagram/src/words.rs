@@ -5,7 +5,7 @@ use splitbrain_core::base::wrap::wrapped_line;
 use splitbrain_core::base::{NodeName, is_printable};
 use splitbrain_core::wire::{StateChange, printed};
 
-/// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
+/// Returns a string for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
 pub(super) fn changes_in_words(changes: &StateChange, term: &str) -> Vec<String> {
     let role = changes.role.map(|role| role.to_string());
     let numbers = [(term, changes.term), ("waiting", changes.queued)];
@@ -53,7 +53,7 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
                 for (name, value) in fields {
                     // A name that is a node or a number is data itself, as in a topology.
                     if name.parse::<u64>().is_ok()
-                        || name.contains(|letter: char| letter.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
+                        || name.contains(|c: char| c.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
                     {
                         words.push(format!("{name}:"));
                     }
@@ -75,26 +75,24 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
     visible(&words.join(" "))
 }
 
-/// Returns a text of the user's with its control characters and direction marks escaped. Otherwise the text could move
-/// the cursor, or reverse what follows it.
+/// Returns a string of the user's with its control characters and direction marks escaped. Otherwise the text could
+/// move the cursor, or reverse what follows it.
 #[must_use]
 pub fn visible(text: &str) -> String {
     if text.chars().all(is_printable) {
         return text.to_owned();
     }
-    text.chars()
-        .map(|letter| if is_printable(letter) { letter.to_string() } else { letter.escape_unicode().to_string() })
-        .collect()
+    text.chars().map(|c| if is_printable(c) { c.to_string() } else { c.escape_unicode().to_string() }).collect()
 }
 
-/// Returns a text with spaces after it, up to a width. The width of a text is that on a terminal, where some characters
-/// take two columns.
+/// Returns a string with spaces after it, up to a width. The width of a string is that on a terminal, where some
+/// characters take two columns.
 pub(super) fn padded(text: &str, width: usize) -> String {
     let missing = width.saturating_sub(textwrap::core::display_width(text));
     format!("{text}{}", " ".repeat(missing))
 }
 
-/// Returns a text in at most `most` rows of a width, broken between words.
+/// Returns a string in at most `most` rows of a width, broken between words.
 pub(super) fn in_rows(text: &str, width: usize, most: usize) -> Vec<String> {
     let mut rows: Vec<_> = wrapped_line(text, width, "").split('\n').map(|row| clipped(row, width)).collect();
     if rows.len() > most {
@@ -123,7 +121,7 @@ pub(super) fn fitted(line: &str, width: usize) -> String {
     }
 }
 
-/// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off. The cut is between words,
+/// Returns the beginning of a string that fits into a width, with `…` if the rest is cut off. The cut is between words,
 /// unless that leaves less than half: a part of a number would be read as another number.
 pub(super) fn clipped(text: &str, width: usize) -> String {
     if textwrap::core::display_width(text) <= width {
@@ -131,15 +129,15 @@ pub(super) fn clipped(text: &str, width: usize) -> String {
     }
     let mut clipped = String::new();
     let mut used = 1;
-    for letter in text.chars() {
-        used += textwrap::core::display_width(letter.encode_utf8(&mut [0; 4]));
+    for c in text.chars() {
+        used += textwrap::core::display_width(c.encode_utf8(&mut [0; 4]));
         if used > width {
-            if let Some(blank) = clipped.rfind(' ').filter(|blank| letter != ' ' && *blank >= clipped.len() / 2) {
-                clipped.truncate(blank + 1);
+            if let Some(space) = clipped.rfind(' ').filter(|space| c != ' ' && *space >= clipped.len() / 2) {
+                clipped.truncate(space + 1);
             }
             break;
         }
-        clipped.push(letter);
+        clipped.push(c);
     }
     clipped.push('…');
     clipped

@@ -1,4 +1,4 @@
-//! A case of a suite: a script under one protocol, and the folder of its golden files.
+//! A case of a suite: a script under one protocol, and the directory of its golden files.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -17,15 +17,15 @@ pub(super) const SCRIPT_ENDINGS: [&str; 3] = ["txt", "yaml", "yml"];
 /// The file extension of golden files.
 pub(super) const GOLDEN_ENDING: &str = "txt";
 
-/// A script under one protocol, and the folder of its golden files.
+/// A script under one protocol, and the directory of its golden files.
 #[derive(Clone, Debug)]
 pub struct Case {
     /// The path of the script: `scripts/gossip/heal.txt`.
     pub script: PathBuf,
-    /// The name in reports, which is the path below the folder of scripts without its extension: `gossip/heal`. For a
-    /// script with several protocols, the protocol follows: `consensus/quorum-loss (multi-paxos)`.
+    /// The name in reports, which is the path below the directory of scripts without its extension: `gossip/heal`. For
+    /// a script with several protocols, the protocol follows: `consensus/quorum-loss (multi-paxos)`.
     pub name: String,
-    /// The folder of the golden files: `snapshots/gossip/heal`. For a script with several protocols:
+    /// The directory of the golden files: `snapshots/gossip/heal`. For a script with several protocols:
     /// `snapshots/consensus/quorum-loss/multi-paxos`.
     pub golden: PathBuf,
     /// The protocol to run it under, if the script is for several.
@@ -33,7 +33,7 @@ pub struct Case {
 }
 
 impl Case {
-    /// Creates the case of the script `relative`, a path below the folder `scripts`. Its golden files are below
+    /// Creates the case of the script `relative`, a path below the directory `scripts`. Its golden files are below
     /// `snapshots`.
     pub(super) fn new(scripts: &Path, snapshots: &Path, relative: &Path) -> Self {
         let stem = relative.with_extension("");
@@ -74,7 +74,7 @@ pub(super) struct ScriptCases {
     /// The case of the script without a chosen protocol.
     pub(super) base: Case,
     /// The protocols that the script lists, or the default one. Empty if the servers run a user's program. `None` if the
-    /// script cannot be read or has mistakes: it is one case then, whose run reports them.
+    /// script cannot be read or has errors: it is one case then, whose run reports them.
     protocols: Option<Vec<&'static Protocol>>,
 }
 
@@ -91,7 +91,7 @@ impl ScriptCases {
         Self { base, protocols }
     }
 
-    /// Returns all cases of the script, or only those of the protocol `wanted`. A script with mistakes is one case,
+    /// Returns all cases of the script, or only those of the protocol `wanted`. A script with errors is one case,
     /// whichever protocol is wanted.
     pub(super) fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
         let is_wanted = |protocol: &&Protocol| wanted.is_none_or(|wanted| wanted.name == protocol.name);
@@ -114,8 +114,8 @@ impl ScriptCases {
         self.goldens().iter().any(|golden| golden.join(TRANSCRIPT).is_file())
     }
 
-    /// Returns the folders of the script's golden files. For a script with mistakes these are all folders that it could
-    /// have, so that a typo in it does not make its golden files look unused.
+    /// Returns the directories of the script's golden files. For a script with errors these are all directories that it
+    /// could have, so that a typo in it does not make its golden files look unused.
     pub(super) fn goldens(&self) -> Vec<PathBuf> {
         let mut cases = self.cases(None);
         if self.protocols.is_none() {
@@ -152,7 +152,7 @@ fn has_command(script: &Path, is_sought: impl Fn(&CommandInfo) -> bool) -> bool 
     statements(script).is_some_and(|statements| statements.iter().any(holds))
 }
 
-/// Returns the statements of a script, or `None` if it cannot be read or has a mistake.
+/// Returns the statements of a script, or `None` if it cannot be read or has an error.
 fn statements(path: &Path) -> Option<Vec<Statement>> {
     // Opening a named pipe blocks until somebody writes to it.
     if !fs::metadata(path).ok()?.is_file() {
@@ -169,7 +169,7 @@ fn statements(path: &Path) -> Option<Vec<Statement>> {
 mod tests {
     use super::*;
 
-    /// Returns the names of the protocols that a script is for, or `None` if it has a mistake.
+    /// Returns the names of the protocols that a script is for, or `None` if it has an error.
     fn names(text: &str) -> Option<Vec<&'static str>> {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.txt");

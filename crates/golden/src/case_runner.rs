@@ -37,7 +37,7 @@ pub(super) struct CaseRunner<'a> {
     pub(super) earlier_rules: EarlierRules,
     pub(super) new_goldens: Option<GoldenKind>,
     pub(super) repeat: NonZeroU32,
-    /// The temporary folder in which runs write their snapshots.
+    /// The temporary directory in which runs write their snapshots.
     pub(super) temporary: &'a Path,
     /// The place for the records of runs that did not pass, if these are kept.
     pub(super) kept: Option<&'a KeptRecords>,
@@ -265,7 +265,7 @@ impl CaseRunner<'_> {
     /// Adds the difference in the transcript to the outcome of a run that did not pass. It does not change the
     /// status, but helps to explain the failure.
     fn add_differences(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
-        // A run with a mistake, or with a failure of the machine, has ended too early for a useful comparison.
+        // A run with an error, or with a failure of the machine, has ended too early for a useful comparison.
         if matches!(outcome.status, CaseStatus::Mistake | CaseStatus::Environment) {
             return Ok(());
         }
@@ -388,9 +388,9 @@ impl CaseRunner<'_> {
     }
 }
 
-/// The default folder of scripts, and the name of the option that changes it.
+/// The default directory of scripts, and the name of the option that changes it.
 pub const SCRIPTS: &str = "scripts";
-/// The default folder of golden files, and the name of the option that changes it.
+/// The default directory of golden files, and the name of the option that changes it.
 pub const SNAPSHOTS: &str = "snapshots";
 
 /// Returns a fault if the golden file holds nothing of the run, and the script checks nothing itself.

@@ -97,7 +97,7 @@ struct RunCause {
 }
 
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
-/// A script that was not executed has a mistake, which only standard error contains.
+/// A script that was not executed has an error, which only standard error contains.
 fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
     let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, gaps, .. }) = run else {
         let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;

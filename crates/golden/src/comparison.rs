@@ -35,7 +35,7 @@ pub(super) fn kind_of(golden: &[u8]) -> GoldenKind {
     text_of(golden).map(|(text, _)| Header::of(&text).kind).unwrap_or_default()
 }
 
-/// Returns whether a golden file has holes, in which runs may differ.
+/// Returns whether a golden file has wildcards, in which runs may differ.
 pub(super) fn has_holes(golden: &[u8]) -> bool {
     text_of(golden).is_ok_and(|(text, _)| Header::of(&text).has_holes)
 }
@@ -69,14 +69,14 @@ pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<FindingKind>
 /// Returns the new content of an accepted golden file. Lines with holes stay if they match.
 ///
 /// # Errors
-/// If only the user can correct or move the file: it is malformed and may have comments or holes, or it is no golden
-/// file.
+/// If only the user can correct or move the file: it is malformed and may have comments or wildcards, or it is no
+/// golden file.
 pub(super) fn accepted(name: &str, golden: Option<&[u8]>, found: &str) -> Result<String, GoldenFault> {
     let Some(golden) = golden else { return Ok(found.to_owned()) };
     expect_own(name, golden)?;
     let text = match text_of(golden) {
         Ok((text, _)) => text,
-        // The file may contain comments and holes, which replacing it would delete.
+        // The file may contain comments and wildcards, which replacing it would delete.
         Err(fault) if fault.must_be_edited() => return Err(fault),
         Err(_) => return Ok(found.to_owned()),
     };
@@ -105,7 +105,7 @@ pub(super) fn expect_own(name: &str, file: &[u8]) -> Result<(), GoldenFault> {
     if is_golden { Ok(()) } else { Err(GoldenFault::Foreign) }
 }
 
-/// Returns whether a text has a line that begins with the name of a server, as in a snapshot.
+/// Returns whether a string has a line that begins with the name of a server, as in a snapshot.
 pub(super) fn shows_servers(text: &str) -> bool {
     text.lines().any(|line| {
         let first = line.split([',', ':']).next().and_then(|name| name.parse::<NodeName>().ok());

@@ -1,7 +1,7 @@
 //! Compares a golden file with the output of a run line by line, and shows the result as a unified diff of bounded
 //! length.
 //!
-//! In this folder, `golden` is the expected text, and `found` is the text that the run has produced.
+//! In this directory, `golden` is the expected text, and `found` is the text that the run has produced.
 
 use std::fmt;
 use std::ops::Range;
@@ -72,7 +72,7 @@ pub struct TextDiff {
 }
 
 impl TextDiff {
-    /// Compares a golden file without holes with the output of a run. Returns `None` if they are equal.
+    /// Compares a golden file without wildcards with the output of a run. Returns `None` if they are equal.
     pub(super) fn between(golden: &str, found: &str) -> Option<Self> {
         let (golden, found) = (lines(golden), lines(found));
         let mut both = Vec::new();
@@ -145,7 +145,7 @@ impl fmt::Display for TextDiff {
     }
 }
 
-/// Appends a line of a text to a diff, with a remark if the line has no line break.
+/// Appends a line of a string to a diff, with a remark if the line has no line break.
 pub(super) fn push(both: &mut Vec<DiffLine>, side: DiffSide, line: &str) {
     both.push(DiffLine { side, text: escaped(line) });
     if !line.ends_with('\n') {
@@ -291,7 +291,7 @@ const HEAD: usize = 60;
 /// How many characters before the first difference are shown.
 const BEFORE: usize = 40;
 
-/// Returns the lines of a text, each with its line break.
+/// Returns the lines of a string, each with its line break.
 pub(super) fn lines(text: &str) -> Vec<&str> {
     text.split_inclusive('\n').collect()
 }
@@ -306,11 +306,11 @@ pub(super) fn escaped(line: &str) -> String {
     let line = line.strip_suffix('\n').unwrap_or(line);
     let text = line.trim_end_matches(' ');
     let mut shown = String::new();
-    for letter in text.chars() {
-        if is_printable(letter) {
-            shown.push(letter);
+    for c in text.chars() {
+        if is_printable(c) {
+            shown.push(c);
         } else {
-            shown.extend(letter.escape_default());
+            shown.extend(c.escape_default());
         }
     }
     shown.extend(std::iter::repeat_n(TRAILING_BLANK, line.len() - text.len()));
@@ -334,7 +334,7 @@ pub(super) fn shortened(line: &str, seen: usize) -> String {
     shown
 }
 
-/// Returns the lines of a text as they are shown.
+/// Returns the lines of a string as they are shown.
 pub(super) fn visible_text(text: &str) -> Vec<String> {
     lines(text).into_iter().map(visible).collect()
 }

@@ -2,8 +2,8 @@
 //!
 //! Every file with the extension of a script is a script, except hidden files. A file with another extension that
 //! `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the command line or has a golden file.
-//! Otherwise it is reported as left out. Cases are in the byte order of the scripts' paths. A link to a folder is
-//! followed, unless the link is somewhere in that folder.
+//! Otherwise it is reported as left out. Cases are in the byte order of the scripts' paths. A link to a directory is
+//! followed, unless the link is somewhere in that directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::ffi::OsStrExt as _;
@@ -20,11 +20,11 @@ use crate::folder::entries;
 /// Which scripts to run.
 #[derive(Clone, Debug)]
 pub struct ScriptSelection {
-    /// The folder that contains all scripts.
+    /// The directory that contains all scripts.
     pub scripts: PathBuf,
-    /// The folder that contains all golden files.
+    /// The directory that contains all golden files.
     pub snapshots: PathBuf,
-    /// The scripts and folders of scripts that were named. If empty, all scripts are selected.
+    /// The scripts and directories of scripts that were named. If empty, all scripts are selected.
     pub paths: Vec<PathBuf>,
     /// Selects only scripts whose path contains one of these texts. If empty, all paths match.
     pub filters: Vec<String>,
@@ -65,7 +65,7 @@ pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
     /// protocols that the script lists.
     pub(super) cases: Vec<Case>,
-    /// The folders of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
+    /// The directories of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
     /// but the first.
     pub(super) goldens: Option<BTreeSet<PathBuf>>,
     /// Scripts that are not run, because of their extensions.
@@ -75,8 +75,8 @@ pub(super) struct FoundScripts {
 /// Finds the selected scripts.
 ///
 /// # Errors
-/// A path is absent, outside the folder of scripts, or not a script; two scripts share a folder of golden files; or a
-/// folder cannot be read.
+/// A path is absent, outside the directory of scripts, or not a script; two scripts share a directory of golden files;
+/// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, DiscoveryError> {
     let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
     let named = paths.iter().map(|path| relative_path(path, scripts)).collect::<Result<Vec<_>, _>>()?;
@@ -155,8 +155,8 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
     filters.is_empty() || filters.iter().any(|filter| path.contains(filter))
 }
 
-/// Returns a path relative to the folder of scripts. Links are resolved only if the path as typed is not below that
-/// folder.
+/// Returns a path relative to the directory of scripts. Links are resolved only if the path as typed is not below that
+/// directory.
 fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError> {
     if fs::symlink_metadata(path).is_err() {
         return Err(DiscoveryError::Selection(format!(
@@ -179,7 +179,7 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError>
         ))
     };
     as_typed
-        // With `..` in it, a path may lead out of the folder of scripts. Only resolving it tells.
+        // With `..` in it, a path may lead out of the directory of scripts. Only resolving it tells.
         .filter(|relative| !relative.components().any(|part| part == Component::ParentDir))
         .or_else(resolved)
         .ok_or_else(elsewhere)
@@ -190,7 +190,7 @@ fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// Fails if a selected script and another script would have their golden files in the same folder.
+/// Fails if a selected script and another script would have their golden files in the same directory.
 fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Result<(), DiscoveryError> {
     let selected: BTreeSet<_> = selected.iter().map(|script| &script.base.script).collect();
     let is_selected = |one: &Case, other: &Case| selected.contains(&one.script) || selected.contains(&other.script);
@@ -206,7 +206,7 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
             )));
         }
     }
-    // A script `a.txt` for several protocols has the folder `a/raft`, and so has a script `a/raft.txt`.
+    // A script `a.txt` for several protocols has the directory `a/raft`, and so has a script `a/raft.txt`.
     let cases: Vec<_> = all.iter().flat_map(|script| script.cases(None)).collect();
     let without_protocol = cases.iter().filter(|case| case.protocol.is_none());
     let without_protocol: BTreeMap<&Path, &Case> = without_protocol.map(|case| (case.golden.as_path(), case)).collect();
@@ -226,7 +226,7 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
     Ok(())
 }
 
-/// Returns all scripts below a folder as relative paths in byte order. The folder of golden files is left out.
+/// Returns all scripts below a directory as relative paths in byte order. The directory of golden files is left out.
 fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, DiscoveryError> {
     if !folder.exists() {
         return Err(DiscoveryError::Selection(format!(
@@ -241,8 +241,8 @@ fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, Discover
     Ok(scripts)
 }
 
-/// Adds the scripts below `root/folder` to `scripts`. Folders in `excluded` are not entered; each folder is added to
-/// them while it is read, because a link may lead back to it.
+/// Adds the scripts below `root/folder` to `scripts`. Directories in `excluded` are not entered; each directory is
+/// added to them while it is read, because a link may lead back to it.
 fn collect_scripts(
     root: &Path,
     folder: &Path,

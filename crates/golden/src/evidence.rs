@@ -1,4 +1,4 @@
-//! What explains a case that did not pass, beside its output: the record of the run, its page, and the end of the
+//! What explains a case that did not pass, besides its output: the record of the run, its page, and the end of the
 //! servers' logs.
 
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
-//! Reads and writes folders of golden files, and finds golden files that no script makes.
+//! Reads and writes directories of golden files, and finds golden files that no script makes.
 //!
-//! A writer holds a lock on the folder. Without it, a runner could mistake the partial file of another runner for one
+//! A writer holds a lock on the directory. Without it, a runner could take the partial file of another runner for one
 //! that a crash has left, and remove it.
 
 use std::collections::BTreeSet;
@@ -19,10 +19,11 @@ use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::comparison::expect_own;
 use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 
-/// Returns the names of the golden files in a folder. Subfolders belong to other cases, and hidden files are ignored.
+/// Returns the names of the golden files in a directory. Subdirectories belong to other cases, and hidden files are
+/// ignored.
 ///
 /// # Errors
-/// If the folder exists and cannot be read.
+/// If the directory exists and cannot be read.
 pub(super) fn golden_files(folder: &Path) -> Result<BTreeSet<String>, SystemError> {
     let is_golden = |name: &String| {
         let path = folder.join(name);
@@ -31,12 +32,12 @@ pub(super) fn golden_files(folder: &Path) -> Result<BTreeSet<String>, SystemErro
     Ok(names(folder)?.into_iter().filter(is_golden).collect())
 }
 
-/// Returns the names of everything in a folder, which may be absent.
+/// Returns the names of everything in a directory, which may be absent.
 fn names(folder: &Path) -> Result<Vec<String>, SystemError> {
     Ok(entries(folder)?.iter().map(|path| name_of(path)).collect())
 }
 
-/// Returns the paths of everything in a folder, which may be absent.
+/// Returns the paths of everything in a directory, which may be absent.
 pub(super) fn entries(folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let read = || match fs::read_dir(folder) {
         Ok(entries) => entries.map(|entry| Ok(entry?.path())).collect(),
@@ -50,18 +51,18 @@ fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// A folder of golden files, locked against other writers.
+/// A directory of golden files, locked against other writers.
 pub(super) struct LockedGolden<'a> {
     folder: &'a Path,
     _lock: Flock<File>,
 }
 
 impl<'a> LockedGolden<'a> {
-    /// Creates the folder if it is absent, locks it, and removes partial files that a crash has left. Fails when
+    /// Creates the directory if it is absent, locks it, and removes partial files that a crash has left. Fails when
     /// `processes` are shutting down, because an interrupted runner must not write.
     ///
     /// # Errors
-    /// If the folder cannot be made or locked, another process holds the lock for too long, or the runner is
+    /// If the directory cannot be made or locked, another process holds the lock for too long, or the runner is
     /// interrupted.
     pub(super) fn acquire(folder: &'a Path, processes: &ChildProcesses) -> Result<Self, SystemError> {
         let lock = lock(folder, processes)
@@ -89,7 +90,7 @@ impl<'a> LockedGolden<'a> {
     }
 }
 
-/// Locks a folder, and creates it if it is absent. The lock is polled, because a blocking call would not notice an
+/// Locks a directory, and creates it if it is absent. The lock is polled, because a blocking call would not notice an
 /// interruption.
 fn lock(folder: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
     let waiting = now();
@@ -134,11 +135,11 @@ fn remove(path: &Path) -> Result<(), SystemError> {
     fs::remove_file(path).map_err(SystemError::while_trying(|| format!("remove {}", path.display())))
 }
 
-/// Returns the golden files below `snapshots` that no script in `scripts` makes, sorted. Folders in `owned` are left
-/// out, because their files are compared when their script runs.
+/// Returns the golden files below `snapshots` that no script in `scripts` makes, sorted. Directories in `owned` are
+/// left out, because their files are compared when their script runs.
 ///
 /// # Errors
-/// If a folder cannot be read.
+/// If a directory cannot be read.
 pub(super) fn unreferenced(
     scripts: &Path,
     snapshots: &Path,
@@ -146,8 +147,8 @@ pub(super) fn unreferenced(
 ) -> Result<Vec<PathBuf>, SystemError> {
     let scripts = fs::canonicalize(scripts).ok();
     let is_of_scripts = |folder: &Path| scripts.is_some() && fs::canonicalize(folder).ok() == scripts;
-    // A folder that also holds the scripts may hold anything. Only files beside a transcript are then taken for golden
-    // files, because the user is told to remove those that no script makes.
+    // A directory that also holds the scripts may hold anything. Only files beside a transcript are then taken for
+    // golden files, because the user is told to remove those that no script makes.
     let holds_anything = match (fs::canonicalize(snapshots), &scripts) {
         (Ok(snapshots), Some(scripts)) => scripts.starts_with(&snapshots),
         (Ok(_) | Err(_), Some(_) | None) => false,

@@ -1,4 +1,4 @@
-//! Parses the first lines of a golden file, which state what part of a run it contains, and whether it has holes.
+//! Parses the first lines of a golden file, which state what part of a run it contains, and whether it has wildcards.
 //!
 //! These lines are `# printed lines only` or `# expectations only`, and `# with holes`, in any order. A golden file
 //! without them is a transcript that is compared byte for byte.
@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use splitbrain_script::nearest;
 
-/// The line that allows holes and comments in a golden file.
+/// The line that allows wildcards and comments in a golden file.
 pub(super) const WITH_HOLES: &str = "# with holes";
 
 /// The part of a run that the golden file of a script contains. Snapshots have golden files of their own, which do not
@@ -62,7 +62,7 @@ pub(super) struct Header<'a> {
 }
 
 impl<'a> Header<'a> {
-    /// Parses the header of a golden file. Trailing blanks of its lines are ignored.
+    /// Parses the header of a golden file. Trailing spaces of its lines are ignored.
     pub(super) fn of(golden: &'a str) -> Self {
         let (mut kind, mut has_holes, mut length) = (GoldenKind::Transcript, false, 0);
         for line in golden.split_inclusive('\n') {
@@ -91,7 +91,7 @@ impl<'a> Header<'a> {
         Some((self.text.lines().count() + 1, meant))
     }
 
-    /// Returns a text with this header before it.
+    /// Returns a string with this header before it.
     pub(super) fn before<'t>(&self, text: &'t str) -> Cow<'t, str> {
         match self.text {
             "" => text.into(),

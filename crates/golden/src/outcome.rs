@@ -34,7 +34,7 @@ pub enum CaseStatus {
     NodeFault,
     /// A check rests on a gap, or a limit was reached.
     Undecided,
-    /// The script has a mistake.
+    /// The script has an error.
     Mistake,
     /// A file or process of the machine failed, or the run ended with an unknown exit code.
     Environment,
@@ -261,7 +261,7 @@ pub enum GoldenFault {
     /// The file in the place of a golden file is not one, but a file of the user's.
     #[error("this file is not a golden file and was left unchanged; move it to another directory")]
     Foreign,
-    /// The holes of the golden file are malformed.
+    /// The wildcards of the golden file are malformed.
     #[error("golden file with wildcards, {0}")]
     Holes(#[from] HoleFault),
 }

@@ -1,5 +1,5 @@
 //! Runs a script as a child process: `master run --transcript SCRIPT`, which accepts its snapshots into a temporary
-//! folder.
+//! directory.
 //!
 //! Deliberately missing: a limit of wall time. A run has its own (`--wall-limit`, `base::limits`).
 
@@ -37,13 +37,13 @@ pub(super) struct RunResult {
     pub(super) files: GoldenFiles,
     /// What the commands of the script printed. `None` if that is too long to be kept.
     pub(super) printed: Option<Vec<u8>>,
-    /// The verdict and the findings of the run. `None` if the script was not executed, because it has a mistake.
+    /// The verdict and the findings of the run. `None` if the script was not executed, because it has an error.
     pub(super) outcome: Option<ScriptOutcome>,
     /// How many messages of each type the run has sent. `None` if the script was not executed.
     pub(super) sent: Option<TypeCounts>,
     /// The standard error of the run.
     pub(super) stderr: Capture,
-    /// The folder with the record of the run.
+    /// The directory with the record of the run.
     pub(super) record: TemporaryDirectory,
     pub(super) wall_time: WallTime,
 }
@@ -88,7 +88,7 @@ impl RunStarter {
         let mut command = Command::new(&self.program);
         diagnostic_log::pass_to(&mut command);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
-        // folder.
+        // directory.
         command.args(["run", "--transcript", "--accept", "--snapshots"]).arg(output);
         for name in [PRINTED, OUTCOME, SENT] {
             command.arg(format!("--{name}")).arg(output.join(name));
@@ -101,7 +101,7 @@ impl RunStarter {
             command.args(["--revision", revision.name()]);
         }
         command.arg("--").arg(&case.script);
-        // `master run --accept` refuses to accept in CI. Accepting into a temporary folder is harmless.
+        // `master run --accept` refuses to accept in CI. Accepting into a temporary directory is harmless.
         for name in CI_VARIABLES {
             command.env_remove(name);
         }
@@ -109,7 +109,7 @@ impl RunStarter {
     }
 }
 
-/// Reads a file of a run. Returns `None` if there is none: a script with a mistake is not executed.
+/// Reads a file of a run. Returns `None` if there is none: a script with an error is not executed.
 fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
@@ -117,13 +117,13 @@ fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
 fn read_printed(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
     match fs::File::open(path) {
         Ok(file) => Ok(Capture::of(file, STDOUT_LIMIT).whole()),
-        // A script with a mistake is not executed, so that it has printed nothing.
+        // A script with an error is not executed, so that it has printed nothing.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Some(Vec::new())),
         Err(error) => Err(SystemError::while_trying(|| format!("read {}", path.display()))(error)),
     }
 }
 
-/// Reads the snapshots that a run has written to a folder.
+/// Reads the snapshots that a run has written to a directory.
 fn read_files(folder: &Path) -> Result<GoldenFiles, SystemError> {
     let attempt = || format!("read the snapshots in {}", folder.display());
     let read = |name: String| match fs::read(folder.join(&name)) {

@@ -64,7 +64,7 @@ fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<Str
     let (end, _, stderr) =
         starter.processes.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
     let page = fs::read_to_string(&file);
-    // An error is ignored: the runner removes its whole folder at the end.
+    // An error is ignored: the runner removes its whole directory at the end.
     let _ = fs::remove_file(&file);
     let verdict = end.code().and_then(Verdict::of_exit_code);
     // After these ends the file may be incomplete.

@@ -44,14 +44,14 @@ impl SnapshotMismatch {
 /// Returns the golden files of snapshots in `folder` that the run did not take, each with the name of its snapshot.
 ///
 /// # Errors
-/// If the folder exists and cannot be read.
+/// If the directory exists and cannot be read.
 pub fn unused_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<(String, PathBuf)>, SystemError> {
     let mut files = golden_files(folder)?;
     files.remove(TRANSCRIPT);
     for snapshot in &*snapshots.in_order() {
         files.remove(&file_name(&snapshot.name));
     }
-    // The folder may also hold scripts and other text files.
+    // The directory may also hold scripts and other text files.
     let is_snapshot = |path: &PathBuf| {
         read(path).ok().flatten().is_some_and(|bytes| comparison::shows_servers(&String::from_utf8_lossy(&bytes)))
     };
@@ -63,7 +63,7 @@ pub fn unused_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec
 /// stay if they match. Returns the paths of the written files.
 ///
 /// # Errors
-/// If a golden file cannot be read or written, or has malformed holes.
+/// If a golden file cannot be read or written, or has malformed wildcards.
 pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let mismatches = compare_snapshots(snapshots, folder)?;
     if mismatches.is_empty() {

@@ -51,7 +51,7 @@ fn variation(golden: Option<&[u8]>, one: &str, other: &str) -> Option<RunVariati
     let is_as_golden = |found| golden.is_some() && compare(golden, found).is_none();
     match (is_as_golden(one), is_as_golden(other)) {
         (true, true) => None,
-        // What differs may be in a hole. The difference from the golden file shows what is wrong.
+        // What differs may be in a wildcard. The difference from the golden file shows what is wrong.
         (false, false) if golden.is_some_and(has_holes) => None,
         (true, false) if golden.is_some_and(has_holes) => match compare(golden, other) {
             Some(FindingKind::Differs(difference)) => Some(RunVariation::Text(difference)),
@@ -78,7 +78,7 @@ mod tests {
         assert!(variation(None, "x:1\n", "x:2\n").is_some());
     }
 
-    /// What is in a hole is not shown as a difference.
+    /// What is in a wildcard is not shown as a difference.
     #[test]
     fn the_difference_is_only_what_the_golden_does_not_allow() {
         let golden = "# with holes\nx:*\ny:1\n";

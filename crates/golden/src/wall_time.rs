@@ -11,7 +11,7 @@ use splitbrain_core::base::limits;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long the runs of an interrupted runner may take to exit. Each run ends its own nodes first.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(2 * limits::LEAVE_WALL_SECONDS);
-/// How long the runner waits for the lock on a folder of golden files.
+/// How long the runner waits for the lock on a directory of golden files.
 pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(limits::GOLDEN_LOCK_WALL_SECONDS);
 
 pub(super) fn wait_for_next_poll() {
@@ -27,7 +27,7 @@ pub(super) fn in_seconds(time: WallTime) -> String {
     format!("{}.{:02} s", hundredths / 100, hundredths % 100)
 }
 
-/// Returns the current instant. Wall time enters this folder only here.
+/// Returns the current instant. Wall time enters this directory only here.
 pub(super) fn now() -> Instant {
     Instant::now()
 }

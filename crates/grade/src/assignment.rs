@@ -25,7 +25,7 @@ pub struct GradedScript {
     pub points: Points,
     /// The script, in lines, with the program of the command line.
     pub text: String,
-    /// The folder of its golden files, if it has any.
+    /// The directory of its golden files, if it has any.
     pub golden: Option<PathBuf>,
     /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
@@ -34,7 +34,7 @@ pub struct GradedScript {
 /// Why nothing can be graded.
 #[derive(Debug, thiserror::Error)]
 pub enum GradeError {
-    /// The teacher has made a mistake, which this text explains.
+    /// The teacher has made a usage error, which this text explains.
     #[error("{0}")]
     Mistake(String),
     /// The machine has failed.
@@ -43,8 +43,8 @@ pub enum GradeError {
 }
 
 impl From<DiagnosticReport> for GradeError {
-    fn from(mistakes: DiagnosticReport) -> Self {
-        Self::Mistake(mistakes.to_string())
+    fn from(errors: DiagnosticReport) -> Self {
+        Self::Mistake(errors.to_string())
     }
 }
 
@@ -52,11 +52,11 @@ pub(super) fn mistake<T>(text: impl std::fmt::Display) -> Result<T, GradeError> 
     Err(GradeError::Mistake(format!("error: {text}")))
 }
 
-/// Reads the scripts in a folder, in the order of their names. `goldens` is the folder with a folder of golden files for
-/// each script that has any, and `program` the command in place of that after `run`.
+/// Reads the scripts in a directory, in the order of their names. `goldens` is the directory with a directory of golden
+/// files for each script that has any, and `program` the command in place of that after `run`.
 ///
 /// # Errors
-/// There is no script, or one has a mistake, runs no program or checks nothing.
+/// There is no script, or one has an error, runs no program or checks nothing.
 pub fn read_scripts(
     folder: &Path,
     goldens: Option<&Path>,
@@ -70,7 +70,7 @@ pub fn read_scripts(
     // `10-kafka` comes after `9-counter`.
     paths.sort_by_cached_key(|path| {
         let name = path.file_stem().unwrap_or_default().display().to_string();
-        (name.split(|letter: char| !letter.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
+        (name.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
     });
     if paths.is_empty() {
         return mistake(format_args!("--scripts: {} contains no .txt, .yaml or .yml files", folder.display()));
@@ -87,7 +87,7 @@ pub fn read_scripts(
 
 fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, GradeError> {
     let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
-    // The name is that of a folder among the reports of each submission.
+    // The name is that of a directory among the reports of each submission.
     let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
     if reports.iter().map(|(file, _)| *file).chain([".", "..", "build.log"]).any(|taken| taken == name) {
         return mistake(format_args!("{shown}: the name `{name}` is already used in the results; rename the script"));
@@ -158,7 +158,7 @@ fn points_of(script: &Script, text: &str) -> Result<Points, GradeError> {
             None => script.source_name.clone(),
         };
         let is_keyword = |word: &str| ["points", "point"].iter().any(|known| word.eq_ignore_ascii_case(known));
-        let is_number = |word: &str| word.starts_with(|letter: char| letter.is_ascii_digit());
+        let is_number = |word: &str| word.starts_with(|c: char| c.is_ascii_digit());
         let value = match comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..] {
             [word, value] if is_keyword(word) => value,
             [word, value, ..] if is_keyword(word) && is_number(value) => value,

@@ -1,6 +1,6 @@
-//! Gives each node of a run, and each build, a box with a fresh copy of the submission.
+//! Gives each node of a run, and each build, a sandbox with a fresh copy of the submission.
 //!
-//! Nodes share no folder, so they reach each other only by messages. All files of a node are in one file system in
+//! Nodes share no directory, so they reach each other only by messages. All files of a node are in one file system in
 //! memory, whose size is its limit. They outlive a restart of the node, and end with the run.
 
 use std::cell::RefCell;
@@ -21,33 +21,34 @@ use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::files::{FileList, give_to_program, make_folder_for_program};
 
-/// The path of the copy within a box. It is equal in all runs, because programs write it into their logs.
+/// The path of the copy within a sandbox. It is equal in all runs, because programs write it into their logs.
 const SUBMISSION: &str = "/submission";
-/// The path of the folder `$SPLITBRAIN_DATA` within a box.
+/// The path of the directory `$SPLITBRAIN_DATA` within a sandbox.
 const DATA: &str = "/data";
-/// The name of the copy within the folder of a node.
+/// The name of the copy within the directory of a node.
 pub(super) const COPY: &str = "copy";
 
-/// What all boxes of a course have in common.
+/// What all sandboxes of a course have in common.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BoxRules {
-    /// Whether programs run in boxes. If not, they only get their copies and limits.
+    /// Whether programs run in sandboxes. If not, they only get their copies and limits.
     pub is_on: bool,
     /// The limits of each node.
     pub limits: ResourceLimits,
-    /// The folders that programs may read besides those of the system, as paths without links.
+    /// The directories that programs may read besides those of the system, as paths without links.
     pub shared: Vec<PathBuf>,
-    /// The folders that programs must not see, as paths without links: scripts, golden files, submissions and results.
+    /// The directories that programs must not see, as paths without links: scripts, golden files, submissions and
+    /// results.
     pub hidden: Vec<PathBuf>,
 }
 
-/// The boxes of one run or build.
+/// The sandboxes of one run or build.
 pub(super) struct Boxes {
     pub rules: BoxRules,
     pub submission: FileList,
-    /// The folder that has a folder for each box.
+    /// The directory that has a directory for each sandbox.
     pub folder: PathBuf,
-    /// The folders of the boxes that have their copies.
+    /// The directories of the sandboxes that have their copies.
     prepared: RefCell<BTreeSet<PathBuf>>,
 }
 
@@ -56,7 +57,7 @@ impl Boxes {
         Self { rules, submission, folder, prepared: RefCell::default() }
     }
 
-    /// Makes the folder of a box with its copy, unless an earlier start has, and returns the box.
+    /// Makes the directory of a sandbox with its copy, unless an earlier start has, and returns the sandbox.
     pub fn sandbox(&self, name: &str) -> io::Result<Sandbox> {
         let BoxRules { is_on, limits, shared, hidden } = &self.rules;
         let folder = self.folder.join(name);
@@ -79,14 +80,14 @@ impl Boxes {
         Ok(Sandbox { folders, working_folder, variables, limits: *limits, may_link: false, report })
     }
 
-    /// Returns the names of the boxes that were made, each with its folder.
+    /// Returns the names of the sandboxes that were made, each with its directory.
     pub fn folders(&self) -> Vec<(String, PathBuf)> {
         let name_of = |folder: &Path| folder.file_name().unwrap_or_default().display().to_string();
         self.prepared.borrow().iter().map(|folder| (name_of(folder), folder.clone())).collect()
     }
 
-    /// Returns why a box was refused, or the limit that a program has gone over. The watch may have missed a full
-    /// folder or a long log at the very end, so both are measured again.
+    /// Returns why a sandbox was refused, or the limit that a program has gone over. The watch may have missed a full
+    /// directory or a long log at the very end, so both are measured again.
     pub fn first_violation(&self) -> Option<SandboxReport> {
         let of_box = |folder: &PathBuf| {
             let has_long_log =
@@ -99,7 +100,7 @@ impl Boxes {
         self.prepared.borrow().iter().flat_map(of_box).min()
     }
 
-    /// Returns the box of a node, with the folders by which the master and the node's supervisor work together.
+    /// Returns the sandbox of a node, with the directories by which the master and the node's supervisor work together.
     fn sandbox_of_node(&self, node: NodeName) -> io::Result<Sandbox> {
         let name = node.to_string();
         let (mut sandbox, folder) = (self.sandbox(&name)?, self.folder.join(&name));
@@ -130,7 +131,7 @@ impl Confinement for Boxes {
 
     fn move_copy(&self, node: NodeName, data: &Path) -> io::Result<()> {
         let copy = self.folder.join(node.to_string()).join(COPY);
-        // After a restart the files are there already. The link keeps them at their usual path in the box, too.
+        // After a restart the files are there already. The link keeps them at their usual path in the sandbox, too.
         if fs::read_dir(data)?.next().is_none() && !copy.is_symlink() {
             fs::rename(&copy, data)?;
             symlink(data, copy)?;
@@ -144,7 +145,7 @@ impl Confinement for Boxes {
     }
 }
 
-/// Returns the words that run the words after them in a box.
+/// Returns the words that run the words after them in a sandbox.
 pub(super) fn sandbox_command(sandbox: &Sandbox) -> io::Result<Vec<OsString>> {
     // The parent is 0 for none: the guard that starts the sandbox also ends it.
     let sandbox = serde_json::to_string(sandbox)?;

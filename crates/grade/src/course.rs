@@ -30,7 +30,7 @@ use crate::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
 /// What is graded, and how.
 #[derive(Clone, Debug)]
 pub struct Course {
-    /// The folders of the submissions. Each is named by its last part.
+    /// The directories of the submissions. Each is named by its last part.
     pub submissions: Vec<PathBuf>,
     /// The scripts.
     pub scripts: Vec<GradedScript>,
@@ -38,9 +38,9 @@ pub struct Course {
     pub seeds: Vec<u64>,
     /// The command of the shell that builds a submission.
     pub build: Option<String>,
-    /// The boxes. Submissions, results and temporary files are hidden besides the folders that these name.
+    /// The sandboxes. Submissions, results and temporary files are hidden besides the directories that these name.
     pub rules: BoxRules,
-    /// The folder of results.
+    /// The directory of results.
     pub results: PathBuf,
     /// What to do if that has results already.
     pub earlier: EarlierResults,
@@ -68,14 +68,14 @@ struct Submission {
     folder: PathBuf,
     /// The hash of its files, or the grade of all its runs if they cannot be read.
     hash: OnceLock<Result<u128, RunGrade>>,
-    /// The folder that nodes get a copy of, or the grade of all runs if the build has failed.
+    /// The directory that nodes get a copy of, or the grade of all runs if the build has failed.
     built: OnceLock<Result<PathBuf, RunGrade>>,
 }
 
 /// Grades a course, and writes its reports. Returns `None` if a signal has interrupted that.
 ///
 /// # Errors
-/// The course has a mistake, the machine has no boxes, or the results cannot be written.
+/// The course has an error, the machine has no sandboxes, or the results cannot be written.
 pub fn grade(
     course: &Course,
     interruption: &Interruption,
@@ -139,7 +139,7 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
     named.collect()
 }
 
-/// Returns whether a script or the build has the name of this folder, and so expects the program within it.
+/// Returns whether a script or the build has the name of this directory, and so expects the program within it.
 fn is_named_by(course: &Course, folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let commands = course.scripts.iter().map(|script| &script.text).chain(&course.build);
@@ -237,7 +237,7 @@ impl Grading<'_> {
             }
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };
-        // An error is ignored: there may have been no build, and the whole temporary folder is removed in the end.
+        // An error is ignored: there may have been no build, and the whole temporary directory is removed in the end.
         let _ = remove_tree(&self.built_folder(index));
         let current = grades.keys().map(|run| Path::new(&marks.name).join(self.evidence_of(*run))).collect();
         self.results.forget_all_but(&marks.name, &current);
@@ -274,7 +274,7 @@ impl Grading<'_> {
         Ok(Some((grade, false)))
     }
 
-    /// Returns the folder for the evidence of a run, below that of its submission.
+    /// Returns the directory for the evidence of a run, below that of its submission.
     fn evidence_of(&self, run: RunId) -> PathBuf {
         Path::new(&self.course.scripts[run.script].name).join(format!("seed-{}", run.seed))
     }
@@ -320,12 +320,12 @@ impl JobStarter {
         let scratch = self.new_folder()?;
         let parent = i32::try_from(std::process::id()).expect("a process id");
         let (rules, submission, file) = (self.rules.clone(), submission.to_owned(), scratch.path().join("job.json"));
-        // Two courses that are graded at one time begin with different processors.
+        // Two courses that are graded at one time begin with different CPU cores.
         let worker = worker + std::process::id() as usize;
         let job = Job { parent, worker, rules, submission, scratch: scratch.path().to_owned(), task };
         let written = serde_json::to_vec(&job).map_err(Into::into).and_then(|text| fs::write(&file, text));
         written.map_err(SystemError::while_trying(|| "write to the temporary directory".to_owned()))?;
-        // The job follows its parent by itself, so that it can end its boxes first.
+        // The job follows its parent by itself, so that it can end its sandboxes first.
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("grade").arg(file).current_dir(scratch.path());
         diagnostic_log::pass_to(&mut command);
@@ -339,7 +339,7 @@ impl JobStarter {
             .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
     }
 
-    /// Checks that this machine has boxes, and that these have the programs which the scripts and the build name.
+    /// Checks that this machine has sandboxes, and that these have the programs which the scripts and the build name.
     fn test_box(&self, course: &Course) -> Result<(), GradeError> {
         let succeeds = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
@@ -383,7 +383,7 @@ fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
 const WITHOUT_BOXES: &str = "The sandbox needs user, mount, pid and network namespaces; in a container, use \
     --privileged. With --box off, submissions run without a sandbox and have all of your permissions.";
 
-/// Explains that no box has a program.
+/// Explains that no sandbox has a program.
 fn missing_program(program: &str) -> String {
     let folders = env::var_os("PATH").map(|path| env::split_paths(&path).collect::<Vec<_>>()).unwrap_or_default();
     let mut candidates = folders.iter().map(|folder| folder.join(program));

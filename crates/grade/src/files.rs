@@ -1,4 +1,4 @@
-//! Reads the folder of a submission, which may hold anything: for its size, its hash, or a copy.
+//! Reads the directory of a submission, which may hold anything: for its size, its hash, or a copy.
 //!
 //! Symbolic links are never followed. Pipes, sockets and devices are left out.
 
@@ -14,12 +14,12 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
 const MAX_BYTES: u64 = 512 << 20;
-/// The deepest nesting of its folders.
+/// The deepest nesting of its directories.
 const MAX_DEPTH: usize = 64;
 /// The unit in which files take room.
 const PAGE_BYTES: u64 = 4_096;
 
-/// The files, links and folders of a submission, each folder before its content.
+/// The files, links and directories of a submission, each directory before its content.
 pub(super) struct FileList {
     folder: PathBuf,
     entries: Vec<(PathBuf, Metadata)>,
@@ -27,7 +27,7 @@ pub(super) struct FileList {
     pub bytes: u64,
 }
 
-/// Why a folder cannot be listed.
+/// Why a directory cannot be listed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ListError {
     #[error(
@@ -44,7 +44,8 @@ fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> ListError {
 }
 
 impl FileList {
-    /// Lists a folder, without the folders `hidden`: a student who grades at home may have scripts and results there.
+    /// Lists a directory, without the directories `hidden`: a student who grades at home may have scripts and results
+    /// there.
     pub fn of(folder: &Path, hidden: &[PathBuf]) -> Result<Self, ListError> {
         let mut list = Self { folder: folder.to_owned(), entries: Vec::new(), bytes: 0 };
         let mut unread = vec![PathBuf::new()];
@@ -101,7 +102,7 @@ impl FileList {
         xxh3_128(format!("{order:?}").as_bytes())
     }
 
-    /// Copies everything into a new folder, which a program in a box may change.
+    /// Copies everything into a new directory, which a program in a sandbox may change.
     pub fn copy_to(&self, folder: &Path) -> io::Result<()> {
         make_folder_for_program(folder)?;
         for (path, metadata) in &self.entries {
@@ -125,8 +126,8 @@ impl FileList {
     }
 }
 
-/// Returns the folder within a folder that has nothing else, as many archives do. Hidden files and those that macOS adds
-/// do not count.
+/// Returns the directory within a directory that has nothing else, as many archives do. Hidden files and those that
+/// macOS adds do not count.
 pub(super) fn only_folder_in(folder: &Path) -> Option<PathBuf> {
     let counts = |entry: &fs::DirEntry| {
         !entry.file_name().as_encoded_bytes().starts_with(b".") && entry.file_name() != "__MACOSX"
@@ -143,13 +144,13 @@ fn mode_of(metadata: &Metadata) -> u32 {
     if metadata.is_dir() || metadata.permissions().mode() & 0o111 != 0 { 0o755 } else { 0o644 }
 }
 
-/// Makes a folder that a program in a box may change, if it is not there.
+/// Makes a directory that a program in a sandbox may change, if it is not there.
 pub(super) fn make_folder_for_program(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     give_to_program(folder)
 }
 
-/// Makes the user of the boxes the owner of a file, if this process is root.
+/// Makes the user of the sandboxes the owner of a file, if this process is root.
 pub(super) fn give_to_program(path: &Path) -> io::Result<()> {
     if geteuid().is_root() { lchown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
 }

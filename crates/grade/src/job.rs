@@ -1,6 +1,7 @@
-//! One job of `master grade`, in a process of its own: a test of the box, a build, or a run.
+//! One job of `master grade`, in a process of its own: a test of the sandbox, a build, or a run.
 //!
-//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunResult`] or a [`JobError`] as JSON.
+//! The process reads scripts and golden files, and is outside of all sandboxes. It prints a [`RunResult`] or a
+//! [`JobError`] as JSON.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +57,7 @@ const MANY_MESSAGES: u64 = 1_000;
 /// The most gaps that are kept of one run.
 const MAX_GAPS: usize = 10;
 /// The most characters of a reason.
-const REASON_LETTERS: usize = 300;
+const REASON_CHARACTERS: usize = 300;
 /// The most bytes that are kept of the beginning of a log, and of what a run has printed.
 const KEPT_BYTES: u64 = 256 << 10;
 /// The longest trace of which a page is drawn, in bytes.
@@ -73,19 +74,19 @@ pub(super) struct Job {
     /// A number that differs between jobs that run at one time.
     pub worker: usize,
     pub rules: BoxRules,
-    /// The folder of which each box gets a copy.
+    /// The directory of which each sandbox gets a copy.
     pub submission: PathBuf,
-    /// An empty folder, which is removed after the job.
+    /// An empty directory, which is removed after the job.
     pub scratch: PathBuf,
     pub task: Task,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Task {
-    /// Runs a command of the shell in a box. If it succeeds, the box's copy is saved as `built`; if not, its output as
-    /// `log`.
+    /// Runs a command of the shell in a sandbox. If it succeeds, the sandbox's copy is saved as `built`; if not, its
+    /// output as `log`.
     Build { command: String, built: PathBuf, log: PathBuf },
-    /// Runs a script. If it fails, its files are saved in `evidence`, below the folder `results`.
+    /// Runs a script. If it fails, its files are saved in `evidence`, below the directory `results`.
     Run { script: GradedScript, seed: u64, results: PathBuf, evidence: PathBuf },
 }
 
@@ -163,10 +164,10 @@ pub(super) fn grade_of_listing(error: &ListError) -> RunGrade {
 }
 
 fn failed(reason: &str) -> RunGrade {
-    RunGrade::Failed { reason: visible(&beginning(reason, REASON_LETTERS)), evidence: None }
+    RunGrade::Failed { reason: visible(&beginning(reason, REASON_CHARACTERS)), evidence: None }
 }
 
-/// Returns the grade for what a box reports. `subject` is who has gone over a limit.
+/// Returns the grade for what a sandbox reports. `subject` is who has gone over a limit.
 fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
     match report {
         SandboxReport::Refused(reason) | SandboxReport::Failed(reason) => RunGrade::NotGraded { reason },
@@ -268,7 +269,7 @@ impl<'j> GradedRun<'j> {
             form: OutputForm::Transcript,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
-            // Marks by the wall clock would depend on the load of the machine.
+            // Marks in real time would depend on the load of the machine.
             spawner: Box::new(nodes.with_time(TimeMode::Virtual).confined_by(Rc::clone(&boxes) as _)),
             interruption: interruption.clone(),
             out: Sink::new("memory", transcript.clone()),
@@ -364,12 +365,13 @@ impl<'j> GradedRun<'j> {
         self.boxes.folders().into_iter().map(log_of).filter(|(_, log)| !log.is_empty()).collect()
     }
 
-    /// Returns a text without the temporary folder of this run, which a program without a box has in its paths.
+    /// Returns a string without the temporary directory of this run, which a program without a sandbox has in its
+    /// paths.
     fn without_paths(&self, text: &str) -> String {
         text.replace(&format!("{}/", self.boxes.folder.display()), "")
     }
 
-    /// Saves what the student needs to find the mistake.
+    /// Saves what the student needs to find the bug.
     fn save(&self, folder: &Path, reason: &str) -> io::Result<()> {
         fs::create_dir_all(folder)?;
         let [script, output, drawing] = EVIDENCE.map(|name| folder.join(name));
@@ -380,7 +382,7 @@ impl<'j> GradedRun<'j> {
         let is_drawn = self.trace.metadata()?.len() <= DRAWN_BYTES;
         let mut diagram = if is_drawn { self.diagram().map_err(io::Error::other)? } else { Diagram::default() };
         diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to render".to_owned()));
-        // A server that the box has ended seems to have died by itself, and the trace does not have the limit.
+        // A server that the sandbox has ended seems to have died by itself, and the trace does not have the limit.
         if self.boxes.first_violation().is_some() || self.output.is_over() {
             diagram.findings.clear();
         }

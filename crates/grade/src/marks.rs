@@ -25,7 +25,7 @@ pub struct Gradebook {
 /// The marks of one submission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubmissionMarks {
-    /// The name of the submission's folder.
+    /// The name of the submission's directory.
     pub name: String,
     /// The scripts, in the order of their names. All submissions have the same ones.
     pub scripts: Vec<ScriptMarks>,
@@ -34,7 +34,7 @@ pub struct SubmissionMarks {
 /// The marks of one submission for one script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptMarks {
-    /// The path of the script below the folder of scripts, without its ending.
+    /// The path of the script below the directory of scripts, without its ending.
     pub name: String,
     /// The points that the script is worth. Each seed has an equal part of them.
     pub points: Points,
@@ -75,8 +75,8 @@ pub enum RunGrade {
     Failed {
         /// The first thing that went wrong, in one line for the student.
         reason: String,
-        /// The folder with the script, the page and the logs of the run, below that of the submission's results. `None`
-        /// if nothing ran, as after a build that failed.
+        /// The directory with the script, the page and the logs of the run, below that of the submission's results.
+        /// `None` if nothing ran, as after a build that failed.
         evidence: Option<PathBuf>,
     },
     /// The machine has failed, and not the submission. A submission with such a run has no grade.

@@ -19,14 +19,14 @@ use crate::marks::{Gradebook, SubmissionMarks};
 
 pub use text::summary_line;
 
-/// Returns the name and the content of each file for the teacher. The files belong in the folder of results.
+/// Returns the name and the content of each file for the teacher. The files belong in the directory of results.
 #[must_use]
 pub fn course_files(book: &Gradebook) -> Vec<(&'static str, String)> {
     vec![("grades.csv", csv::grades(book)), ("grades.json", json::grades(book)), ("index.html", html::index(book))]
 }
 
-/// Returns the name and the content of each file for one student. The files belong in the folder that has the name of
-/// the submission, and name no other submission.
+/// Returns the name and the content of each file for one student. The files belong in the directory that has the name
+/// of the submission, and name no other submission.
 #[must_use]
 pub fn submission_files(marks: &SubmissionMarks) -> Vec<(&'static str, String)> {
     vec![

@@ -1,4 +1,4 @@
-//! The folder of results: reports, the files of runs that failed, and the grades from which `--resume` goes on.
+//! The directory of results: reports, the files of runs that failed, and the grades from which `--resume` goes on.
 //!
 //! A grade is saved under a hash of all that it depends on. So `--resume` also grades again what has changed.
 
@@ -14,9 +14,9 @@ use crate::assignment::{GradeError, mistake};
 use crate::job::EVIDENCE;
 use crate::marks::{RunGrade, RunResult};
 
-/// The folder with the saved grades. Only a folder of results has it.
+/// The directory with the saved grades. Only a directory of results has it.
 pub(super) const SAVED: &str = ".graded";
-/// The file with the output of a build that has failed, in the folder of its submission.
+/// The file with the output of a build that has failed, in the directory of its submission.
 pub(super) const BUILD_LOG: &str = "build.log";
 
 /// What to do with results that are there.
@@ -28,7 +28,7 @@ pub enum EarlierResults {
     Resumed,
 }
 
-/// The folder of results, which no other `master grade` uses meanwhile.
+/// The directory of results, which no other `master grade` uses meanwhile.
 pub(super) struct ResultFolder {
     pub path: PathBuf,
     _lock: nix::fcntl::Flock<File>,
@@ -61,7 +61,8 @@ impl ResultFolder {
         }
     }
 
-    /// Returns the grade of a run if it was saved with this hash. `run` is the folder for its evidence, below the results.
+    /// Returns the grade of a run if it was saved with this hash. `run` is the directory for its evidence, below the
+    /// results.
     pub fn saved_grade(&self, run: &Path, hash: &str) -> Option<RunResult> {
         let (saved_hash, grade): (String, RunResult) =
             serde_json::from_slice(&fs::read(self.file_of(run)).ok()?).ok()?;
@@ -113,7 +114,7 @@ impl ResultFolder {
         names_in(&self.path.join(SAVED)).into_iter().filter(|name| self.path.join(name).is_dir()).collect()
     }
 
-    /// Writes reports into a folder below the results.
+    /// Writes reports into a directory below the results.
     pub fn write(&self, below: &str, files: Vec<(&str, String)>) -> Result<(), SystemError> {
         let folder = self.path.join(below);
         let made: io::Result<()> = fs::create_dir_all(&folder);

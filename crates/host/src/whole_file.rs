@@ -1,6 +1,6 @@
 //! Writes a file atomically: after a crash it has either the old content or the new one.
 //!
-//! The text is written to a partial file in the same folder (`.transcript.txt.XXXXXX.partial`), which is synced and
+//! The text is written to a partial file in the same directory (`.transcript.txt.XXXXXX.partial`), which is synced and
 //! then renamed. If the path is a link, the file behind it is replaced, and the link stays. A device or named pipe is
 //! not replaced, but gets the text.
 //!
@@ -23,7 +23,7 @@ const MODE: u32 = 0o666;
 /// How many bytes from the beginning of a file are searched for the mark of a report.
 const HEAD_BYTES: u64 = 300;
 
-/// Writes a file atomically. Its folder must exist.
+/// Writes a file atomically. Its directory must exist.
 ///
 /// # Errors
 /// If the file cannot be written.
@@ -38,10 +38,10 @@ pub fn write_whole(path: &Path, text: &str) -> Result<(), SystemError> {
     write().map_err(SystemError::while_trying(|| format!("write {}", path.display())))
 }
 
-/// Makes the folder of a file, with its parents, if it is absent.
+/// Makes the directory of a file, with its parents, if it is absent.
 ///
 /// # Errors
-/// If the folder cannot be made.
+/// If the directory cannot be made.
 pub fn make_folder_of(path: &Path) -> Result<(), SystemError> {
     fs::create_dir_all(folder_of(path)).map_err(SystemError::while_trying(|| format!("write {}", path.display())))
 }
@@ -49,7 +49,7 @@ pub fn make_folder_of(path: &Path) -> Result<(), SystemError> {
 /// Checks that a file can be written atomically at this path. Nothing is left behind.
 ///
 /// # Errors
-/// If the folder is absent or not writable, or the path is that of a folder.
+/// If the directory is absent or not writable, or the path is that of a directory.
 pub fn expect_writable(path: &Path) -> Result<(), SystemError> {
     let attempt = || match fs::metadata(path) {
         Ok(found) if found.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
@@ -85,11 +85,11 @@ fn replace(path: &Path, text: &str, there: Option<&Metadata>) -> io::Result<()> 
     // Without this order a crash could leave the new name with an incomplete file.
     partial.as_file().sync_all()?;
     partial.persist(path).map_err(|error| error.error)?;
-    // The rename is durable only when the folder is synced.
+    // The rename is durable only when the directory is synced.
     File::open(folder_of(path))?.sync_all()
 }
 
-/// Creates a partial file in the folder of `path`. Only within one file system is a rename atomic.
+/// Creates a partial file in the directory of `path`. Only within one file system is a rename atomic.
 fn partial_beside(path: &Path) -> io::Result<NamedTempFile> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     tempfile::Builder::new()

@@ -79,7 +79,7 @@ pub fn running_frame_in(dump: &str) -> Option<String> {
 struct Exception {
     /// The name and the first line of the message.
     what: String,
-    /// The file without its folder, and the line.
+    /// The file without its directory, and the line.
     place: Option<String>,
 }
 

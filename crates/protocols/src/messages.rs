@@ -1,8 +1,8 @@
 //! Defines `protocol_messages!`, which generates the messages of a protocol from one list, with their two encodings.
 //!
 //! - JSON, on the pipes of lockstep: `{"type":"accepted","ballot":{"number":3,"server":"s1"},"length":7}`.
-//! - Binary, between servers by hand: as `postcard` writes the enum, which is the position of the variant in the list
-//!   and then the fields in order, without names. This form is short and fast, and does not describe itself.
+//! - Binary, between standalone servers: as `postcard` writes the enum, which is the position of the variant in the
+//!   list and then the fields in order, without names. This form is short and fast, and does not describe itself.
 //!
 //! Messages carry no version. A change of a message, or of its position in the list, changes the binary form. It needs
 //! a new version in the handshake of connections (splitbrain-realtime), or another build would misread the message.

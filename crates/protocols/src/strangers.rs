@@ -69,7 +69,7 @@ impl Cluster {
         cluster
     }
 
-    /// Gives a server one input and carries out its outputs. Returns the number of outputs, or the reason why the
+    /// Gives a server one input and executes its outputs. Returns the number of outputs, or the reason why the
     /// server refuses the input.
     fn give(&mut self, at: usize, input: AnyInput<'_>) -> Result<usize, String> {
         let server = &mut self.servers[at];

@@ -17,7 +17,7 @@ pub const UNKNOWN_CONNECTIONS: usize = 256;
 pub const CLIENTS: usize = 4096;
 /// The size of a node's inbox, in bytes, for all connections together. A full inbox stops all reads.
 pub const INBOX_BYTES: usize = 8 * 1024 * 1024;
-/// The number of outputs after which a server carries them out, even if more messages wait.
+/// The number of outputs after which a server executes them, even if more messages wait.
 pub const OUTPUTS_IN_A_TURN: usize = 1024;
 /// The size of the buffer for reads from a connection, in bytes.
 pub const READ_BYTES: usize = 64 * 1024;
@@ -34,7 +34,7 @@ pub const FIRST_PAUSE: Span = Span::milliseconds(20);
 pub const LONGEST_PAUSE: Span = Span::milliseconds(500);
 /// The duration after which a connection counts as good: when it ends, the next attempt to connect follows at once.
 pub const STABLE_CONNECTION_TIME: Span = Span::seconds(2);
-/// The interval at which a node checks its connections. A server sends a sign of life over those on which it has sent
+/// The interval at which a node checks its connections. A server sends a keepalive over those on which it has sent
 /// nothing since the last check.
 pub const CONNECTION_CHECK_INTERVAL: Span = Span::seconds(1);
 /// The number of checks in a row without any received data after which a connection is closed. Even a busy machine does

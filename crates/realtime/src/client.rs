@@ -32,7 +32,7 @@ use crate::system::{self, RealClock, Signals};
 pub enum ClientCommand {
     /// Ends the client with this verdict.
     Leave(Verdict),
-    /// Carries out an operation.
+    /// Executes an operation.
     Invoke(Operation, oneshot::Sender<Completion>),
     /// Makes this server the one that is asked first. The answer says whether it is connected.
     Attach(NodeName, oneshot::Sender<bool>),
@@ -126,7 +126,7 @@ impl ClientHandle {
         (Self(sender), commands)
     }
 
-    /// Carries out an operation, and waits for its answer. Returns `None` if the client has left.
+    /// Executes an operation, and waits for its answer. Returns `None` if the client has left.
     pub async fn invoke(&self, operation: Operation) -> Option<Completion> {
         let (answer, answered) = oneshot::channel();
         self.0.send(ClientCommand::Invoke(operation, answer)).await.ok()?;
@@ -265,7 +265,7 @@ impl Client {
             self.last_remark = self.clock.now();
             (self.remarks)(&self.what_is_waited_for());
         }
-        // A client sends no signs of life, so idle connections need nothing.
+        // A client sends no keepalives, so idle connections need nothing.
         let _idle = self.peers.look_at_connections(self.clock.now());
         self.peers.push(self.clock.now());
         Ok(())
@@ -335,7 +335,7 @@ impl Client {
                 if status.role == Some(ServerRole::Leader) {
                     (self.watcher)(ServerNotice::Leads(server, status.term));
                 }
-                // Servers repeat an unchanged status only as a sign of life.
+                // Servers repeat an unchanged status only as a keepalive.
                 if self.statuses.insert(server, status) == Some(status) {
                     self.peers.expect_signs(server);
                 }
@@ -437,7 +437,7 @@ impl Client {
         Ok(())
     }
 
-    /// Carries out the outputs of the machine. Returns whether an operation has ended.
+    /// Executes the outputs of the machine. Returns whether an operation has ended.
     fn flush(&mut self) -> Result<bool, FatalError> {
         let Some(engine) = &mut self.engine else { return Ok(false) };
         let completions = engine.flush(&mut self.peers)?;

@@ -41,7 +41,7 @@ pub struct ServerAddress {
     pub port: u16,
 }
 
-/// Why the description of a cluster is wrong: the place, the mistake, and what would be right.
+/// Why the description of a cluster is wrong: the place, the error, and what would be right.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct AddressError(String);
@@ -196,9 +196,9 @@ impl ServerAddress {
     }
 }
 
-/// Returns whether a text can be a host name. One without any letter is taken for an IP address with a typing mistake.
+/// Returns whether a string can be a host name. One without any letter is taken for an IP address with a typing error.
 fn is_name(host: &str) -> bool {
-    let is_letter = |letter: char| letter.is_alphanumeric() || ['-', '_', '.'].contains(&letter);
+    let is_letter = |c: char| c.is_alphanumeric() || ['-', '_', '.'].contains(&c);
     host.chars().all(is_letter) && host.contains(char::is_alphabetic)
 }
 
@@ -221,12 +221,12 @@ pub fn numbers(servers: &[NodeName]) -> String {
     listed(servers.iter().map(|server| server.number.to_string()))
 }
 
-/// Returns servers as they stand in a sentence: `server 1`, or `servers 1, 2`.
+/// Returns servers as they appear in a sentence: `server 1`, or `servers 1, 2`.
 pub(crate) fn servers_in_words(servers: &[NodeName]) -> String {
     format!("{} {}", if servers.len() == 1 { "server" } else { "servers" }, numbers(servers))
 }
 
-/// Returns a member set as it stands in a sentence: `servers 1, 2`, or `only server 1`.
+/// Returns a member set as it appears in a sentence: `servers 1, 2`, or `only server 1`.
 pub(crate) fn members_in_words(servers: &[NodeName]) -> String {
     match servers {
         [] => "no servers".to_owned(),
@@ -282,8 +282,7 @@ mod tests {
     fn a_file_is_read_however_it_was_saved() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = "cluster lab\r\nserver 1 127.0.0.1:8001\r\n";
-        let utf_16: Vec<_> =
-            "\u{feff}".chars().chain(text.chars()).flat_map(|letter| (letter as u16).to_le_bytes()).collect();
+        let utf_16: Vec<_> = "\u{feff}".chars().chain(text.chars()).flat_map(|c| (c as u16).to_le_bytes()).collect();
         for bytes in [format!("\u{feff}{text}").into_bytes(), utf_16, text.replace("8001", "8001\u{200b}").into_bytes()]
         {
             std::fs::write(file.path(), bytes).unwrap();

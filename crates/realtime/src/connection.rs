@@ -124,7 +124,7 @@ struct Shared {
     has_sent: Cell<bool>,
     /// Whether anything has arrived since the last check.
     has_received: Cell<bool>,
-    /// The number of checks in a row without any received data. `None` until the other end has sent a sign of life.
+    /// The number of checks in a row without any received data. `None` until the other end has sent a keepalive.
     silent_looks: Cell<Option<u32>>,
 }
 
@@ -177,7 +177,7 @@ impl Connection {
         self.shared.is_overfull.get()
     }
 
-    /// Notes that the other end sends signs of life. From now on its silence means that the connection is broken.
+    /// Notes that the other end sends keepalives. From now on its silence means that the connection is broken.
     pub fn expect_signs(&self) {
         if self.shared.silent_looks.get().is_none() {
             self.shared.silent_looks.set(Some(0));
@@ -266,7 +266,7 @@ impl Shared {
 
     /// Reads frames into the inbox until the connection ends, and returns the reason.
     async fn read_frames(&self, stream: OwnedReadHalf) -> Result<std::convert::Infallible, String> {
-        // A part of a frame is a sign of life too: a long one may take longer than a connection may be silent.
+        // A part of a frame is a keepalive too: a long one may take longer than a connection may be silent.
         let mut frames = FrameReader::new(InspectReader::new(stream, |_| self.has_received.set(true)));
         let first = system::within(bounds::INTRODUCTION_LIMIT, frames.next()).await;
         let first = first.unwrap_or_else(|| Err("the peer did not send a handshake".to_owned()))?;

@@ -1,4 +1,4 @@
-//! Runs a machine in real time: gives inputs to it, and carries out the outputs of several inputs together.
+//! Runs a machine in real time: gives inputs to it, and executes the outputs of several inputs together.
 //!
 //! The order is: write all records; send the messages that need not wait for the disk; one `fdatasync`; then everything
 //! else. So a message never leaves before the records on which it depends are on the disk.
@@ -25,7 +25,7 @@ pub enum FatalError {
     /// The cluster is not possible, or the server does not belong to it.
     #[error(transparent)]
     Cluster(#[from] AddressError),
-    /// The server's folder cannot be used.
+    /// The server's directory cannot be used.
     #[error(transparent)]
     Folder(#[from] ServerFolderError),
     /// The machine refuses an input of its own node, or the log cannot be written.
@@ -100,7 +100,7 @@ impl Engine {
         self.shell.take(self.clock.now(), input)
     }
 
-    /// Returns whether the outputs have to be [carried out](Self::flush) before the next input. A short request may ask
+    /// Returns whether the outputs have to be [executed](Self::flush) before the next input. A short request may ask
     /// for a long piece of a log, so many requests at once could fill the memory.
     #[must_use]
     pub fn is_full(&self) -> bool {
@@ -113,7 +113,7 @@ impl Engine {
         self.timers.next()
     }
 
-    /// Gives all due timers to the machine, and carries out its outputs since the last flush. Returns the operations
+    /// Gives all due timers to the machine, and executes its outputs since the last flush. Returns the operations
     /// that have ended.
     ///
     /// # Errors

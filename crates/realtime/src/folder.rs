@@ -1,4 +1,4 @@
-//! The folder of a server, with three files: `founding.json`, which names the owner of the folder and holds the
+//! The directory of a server, with three files: `founding.json`, which names the owner of the directory and holds the
 //! founding record; `members.json`, which lists the [members](crate::members) under consensus; and the log.
 //!
 //! The JSON files are replaced by a rename after the new file is synced, so a crash leaves the old file or the new one.
@@ -36,7 +36,7 @@ struct FoundingFile {
     cluster: String,
     protocol: String,
     node: NodeName,
-    /// The number of the disk, drawn when the folder was new.
+    /// The number of the disk, drawn when the directory was new.
     disk: DiskNumber,
     /// The founding record. `None` until the cluster is founded.
     founding: Option<Founding>,
@@ -44,10 +44,10 @@ struct FoundingFile {
     lives: u32,
 }
 
-/// Why a folder cannot be used.
+/// Why a directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerFolderError {
-    /// The folder cannot be read or written.
+    /// The directory cannot be read or written.
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// The log is corrupt, belongs to another server, or cannot be read or written.
@@ -67,7 +67,7 @@ pub enum ServerFolderError {
         /// The reason.
         why: String,
     },
-    /// The folder belongs to another server.
+    /// The directory belongs to another server.
     #[error(
         "{place}: this data directory belongs to {found}, but you started {expected}. Nothing was changed; start the \
          server with {remedy}, or use another directory (--data)"
@@ -75,28 +75,28 @@ pub enum ServerFolderError {
     Foreign {
         /// The file that names the owner.
         place: String,
-        /// The owner of the folder.
+        /// The owner of the directory.
         found: String,
-        /// The server that wants to use the folder.
+        /// The server that wants to use the directory.
         expected: String,
         /// The arguments with which the server would be the owner.
         remedy: String,
     },
-    /// The folder belongs to a cluster with other members.
+    /// The directory belongs to a cluster with other members.
     #[error("{place}: {mismatch}")]
     OtherMembers {
-        /// The folder.
+        /// The directory.
         place: String,
         /// The two member sets.
         mismatch: Box<MemberMismatch>,
     },
-    /// A server without an id was given the folder of a standalone server.
+    /// A server without an id was given the directory of a standalone server.
     #[error(
         "{place}: this data directory belongs to a standalone server. Nothing was changed; start the server with its id, \
          or use another directory (--data)"
     )]
     Standalone {
-        /// The folder.
+        /// The directory.
         place: String,
     },
     /// `members.json` cannot be parsed.
@@ -157,7 +157,7 @@ impl FoundingFile {
     }
 }
 
-/// The locked folder of this server.
+/// The locked directory of this server.
 #[derive(Debug)]
 pub struct ServerFolder {
     folder: Rc<LockedFolder>,
@@ -171,10 +171,10 @@ pub struct ServerFolder {
 }
 
 impl ServerFolder {
-    /// Locks the folder, and checks that it belongs to this server. A new folder gets a new disk number.
+    /// Locks the directory, and checks that it belongs to this server. A new directory gets a new disk number.
     ///
     /// # Errors
-    /// The folder belongs to another server or member set, is damaged, or cannot be read or written.
+    /// The directory belongs to another server or member set, is damaged, or cannot be read or written.
     pub fn open(path: &Path, options: &NodeOptions, quorum: Quorum) -> Result<Self, ServerFolderError> {
         create_durably(path)?;
         let folder = Rc::new(LockedFolder::open(path)?);
@@ -193,7 +193,7 @@ impl ServerFolder {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(FolderError::while_trying("read", &place)(error).into());
             }
-            // A folder with a log is not new. Its disk number is lost with the file, and a new one would hide that.
+            // A directory with a log is not new. Its disk number is lost with the file, and a new one would hide that.
             Err(_) if path.join(FileName::log().as_str()).exists() => {
                 return Err(ServerFolderError::Missing { place: place.display().to_string() });
             }
@@ -216,7 +216,7 @@ impl ServerFolder {
         [NAME, MEMBERS_NAME].iter().any(|name| path.join(name).exists())
     }
 
-    /// Compares the members that the options name with those that the folder records, if it records any.
+    /// Compares the members that the options name with those that the directory records, if it records any.
     fn check_members(&mut self, options: &NodeOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
         let saved = self.read_members()?;
         self.unsaved_members = saved.is_none().then(|| options.cluster.servers().collect());
@@ -241,7 +241,7 @@ impl ServerFolder {
         }
     }
 
-    /// Binds the folder to the current members. This waits until another server agrees on them or the cluster is
+    /// Binds the directory to the current members. This waits until another server agrees on them or the cluster is
     /// founded, so that a single start with wrong options can be corrected.
     ///
     /// # Errors
@@ -253,7 +253,7 @@ impl ServerFolder {
         }
     }
 
-    /// Returns the absolute path of the folder, which does not depend on the working directory.
+    /// Returns the absolute path of the directory, which does not depend on the working directory.
     #[must_use]
     pub fn absolute_path(&self) -> PathBuf {
         let path = self.folder.path();
@@ -349,8 +349,8 @@ impl ServerFolder {
     }
 }
 
-/// Creates a folder and its missing parents, and syncs the folders that contain them, so that they survive a loss of
-/// power.
+/// Creates a directory and its missing parents, and syncs the directories that contain them, so that they survive a
+/// loss of power.
 fn create_durably(folder: &Path) -> Result<(), FolderError> {
     if folder.exists() {
         return Ok(());

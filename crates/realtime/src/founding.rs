@@ -1,9 +1,9 @@
 //! Founds a cluster: decides when its servers can start, and detects servers that have lost their disk.
 //!
-//! Each disk has a random number, drawn when a server first finds its folder empty. When all servers of the cluster are
-//! connected, each of them saves the numbers of all disks: the founding record. From then on they are members. A server
-//! whose disk is not in the record has lost an earlier disk, or was absent when the cluster was founded. It may have
-//! lost promises (votes, accepted ballots), so it is a learner forever.
+//! Each disk has a random number, drawn when a server first finds its directory empty. When all servers of the cluster
+//! are connected, each of them saves the numbers of all disks: the founding record. From then on they are members. A
+//! server whose disk is not in the record has lost an earlier disk, or was absent when the cluster was founded. It may
+//! have lost promises (votes, accepted ballots), so it is a learner forever.
 //!
 //! Servers that found the cluster at the same time save equal records, because a record contains only the numbers. With
 //! `--found` a server waits only for a majority. Then two records may differ, and are merged. That is safe, because

@@ -34,7 +34,7 @@ pub enum Frame<'a> {
     /// Carries the answer to an operation.
     Response(AnswerFrame),
     /// Tells a client the state of a server: after the introduction, and whenever it changes. An unchanged state is a
-    /// sign of life.
+    /// keepalive.
     Status(ServerStatus),
     /// Tells another server that the founding record has changed.
     Founding(Founding),
@@ -44,7 +44,7 @@ pub enum Frame<'a> {
     /// cut, this also follows the introduction.
     Link(PeerLink),
     /// Carries a digest of the sender's store to another server. Of two servers with different digests, the one with
-    /// the lesser number begins an exchange. Under every protocol this is also a sign of life.
+    /// the lesser number begins an exchange. Under every protocol this is also a keepalive.
     Digest(Digest),
     /// Begins an exchange of stores. The number identifies its round.
     Exchange(u64),

@@ -25,7 +25,7 @@ use splitbrain_core::machine::{Message, Payload};
 use splitbrain_core::trace::is_heartbeat;
 
 /// The longest message that `--debug` shows in full, in characters. Copies of logs and large values are longer.
-const SHOWN_LETTERS: usize = 10_000;
+const SHOWN_CHARACTERS: usize = 10_000;
 
 /// The connections of a node.
 pub struct Peers {
@@ -268,7 +268,7 @@ impl Peers {
         self.events.push_back(event);
     }
 
-    /// Notes that a node sends signs of life. From now on, its connection is closed when they stop.
+    /// Notes that a node sends keepalives. From now on, its connection is closed when they stop.
     pub fn expect_signs(&self, node: NodeName) {
         if let Some((connection, _)) = self.admitted.get(&node).and_then(|id| self.connections.get(id)) {
             connection.expect_signs();
@@ -276,7 +276,7 @@ impl Peers {
     }
 
     /// Closes silent connections, if the next check is due. Returns the nodes to which nothing was sent since the last
-    /// check, so that a server can send them a sign of life.
+    /// check, so that a server can send them a keepalive.
     pub fn look_at_connections(&mut self, now: Time) -> Vec<NodeName> {
         if now < self.next_look {
             return Vec::new();
@@ -478,7 +478,7 @@ impl Peers {
         // The type is already printed before the fields.
         let fields = json.strip_prefix('{').unwrap_or(&json);
         let fields = fields.strip_prefix(&format!("\"type\":\"{kind}\"")).unwrap_or(fields).trim_start_matches(',');
-        let shown = match fields.char_indices().nth(SHOWN_LETTERS) {
+        let shown = match fields.char_indices().nth(SHOWN_CHARACTERS) {
             Some((end, _)) => format!("{}… ({} bytes)", &fields[..end], json.len()),
             None => fields.to_owned(),
         };

@@ -89,7 +89,7 @@ impl RecordFile {
         Ok((contents.omitted == 0).then(|| String::from_utf8_lossy(&text).into_owned()))
     }
 
-    /// Writes the last lines behind the beginning. Returns whether the file is complete.
+    /// Writes the last lines after the beginning. Returns whether the file is complete.
     pub fn finish(&self) -> Result<bool, SystemError> {
         let written = self.contents.borrow_mut().finish(self.path.ends_with(".jsonl"));
         written.map_err(SystemError::while_trying(|| format!("write to {}", self.path)))
@@ -97,7 +97,7 @@ impl RecordFile {
 }
 
 impl Contents {
-    /// Writes the end behind the beginning. A line stands for the lost ones, in JSON if `is_json`.
+    /// Writes the end after the beginning. A line stands for the lost ones, in JSON if `is_json`.
     fn finish(&mut self, is_json: bool) -> io::Result<bool> {
         match self.omitted {
             0 => {}

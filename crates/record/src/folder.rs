@@ -1,8 +1,8 @@
-//! Creates the folder of a record, and removes an earlier record from it.
+//! Creates the directory of a record, and removes an earlier record from it.
 //!
 //! Only files of a record are removed. They are recognized by their names, and by the first line of the trace or the
-//! history. The user may keep other files in the folder. In a folder without a record, files with these names belong to
-//! the user.
+//! history. The user may keep other files in the directory. In a directory without a record, files with these names
+//! belong to the user.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,10 +26,10 @@ pub(super) const TRANSCRIPT: &str = "transcript.txt";
 pub const TRACE: &str = "trace.jsonl";
 /// The name of the history.
 pub const HISTORY: &str = "history.jsonl";
-/// The name of the folder that contains a folder for each node.
+/// The name of the directory that contains a directory for each node.
 pub(super) const NODES: &str = "nodes";
-/// The names of a node's log and of the folders for its disk, for `{data}`, and for the results of commands, in the folder
-/// of the node.
+/// The names of a node's log and of the directories for its disk, for `{data}`, and for the results of commands, in the
+/// directory of the node.
 pub(super) const NODE_LOG: &str = "log";
 pub(super) const NODE_FOLDERS: [&str; 3] = ["data", "files", COMMANDS];
 const COMMANDS: &str = "commands";
@@ -37,40 +37,40 @@ const COMMANDS: &str = "commands";
 /// The place for the record of a run.
 #[derive(Clone, Debug)]
 pub enum RecordDestination {
-    /// A temporary folder.
+    /// A temporary directory.
     Temporary {
         /// Whether the run can be repeated.
         is_repeatable: bool,
     },
-    /// This new folder, which `master test` removes or keeps. Otherwise the record is like a temporary one.
+    /// This new directory, which `master test` removes or keeps. Otherwise the record is like a temporary one.
     OfRunner {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// Whether the run can be repeated.
         is_repeatable: bool,
     },
-    /// This folder, which is absent or empty. Missing parents are created.
+    /// This directory, which is absent or empty. Missing parents are created.
     Absent(PathBuf),
-    /// This folder, in place of the record of an earlier run. Other files in it are not changed.
+    /// This directory, in place of the record of an earlier run. Other files in it are not changed.
     Replaced(PathBuf),
 }
 
 /// Why a record, and with it the run, cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// The folder that the user has named is not empty.
+    /// The directory that the user has named is not empty.
     #[error(
         "the --out directory `{}` is not empty (it contains `{entry}`); choose a new or empty directory, or use \
          --force to overwrite the files of an earlier run",
         path.display()
     )]
     NotEmpty {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// The first of its entries.
         entry: String,
     },
-    /// The path that the user has named is not a folder.
+    /// The path that the user has named is not a directory.
     #[error(
         "the --out path `{}` is not a directory; choose an empty directory, or one that does not exist yet",
         path.display()
@@ -79,14 +79,14 @@ pub enum RecordError {
         /// The path.
         path: PathBuf,
     },
-    /// The folder contains files of the user with the names of those of a record.
+    /// The directory contains files of the user with the names of those of a record.
     #[error(
         "`{entry}` in the --out directory `{}` was not saved by an earlier run, so --force will not replace it; \
          choose another directory, or move the file",
         path.display()
     )]
     NotARecord {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// The file that would be replaced.
         entry: String,
@@ -99,7 +99,7 @@ pub enum RecordError {
     Environment(#[from] SystemError),
 }
 
-/// Prepares the folder of a record. A temporary one is removed when the second value is dropped.
+/// Prepares the directory of a record. A temporary one is removed when the second value is dropped.
 pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), RecordError> {
     let path = match place {
         RecordDestination::Temporary { .. } => {
@@ -129,23 +129,23 @@ fn make_temporary() -> Result<TemporaryDirectory, SystemError> {
     }))
 }
 
-/// Creates a folder and its missing parents. The folder may exist already.
+/// Creates a directory and its missing parents. The directory may exist already.
 pub(super) fn make(path: &Path) -> Result<(), SystemError> {
     fs::create_dir_all(path)
         .map_err(SystemError::while_trying(|| format!("create the output directory `{}`", path.display())))
 }
 
-/// Creates the folder if it is absent, and fails if the path is something else.
+/// Creates the directory if it is absent, and fails if the path is something else.
 fn expect_folder(path: &Path) -> Result<(), RecordError> {
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => Ok(()),
         Ok(_) => Err(RecordError::NotAFolder { path: path.to_owned() }),
-        // If `metadata` failed for another reason, creating the folder fails too, with a better message.
+        // If `metadata` failed for another reason, creating the directory fails too, with a better message.
         Err(_) => Ok(make(path)?),
     }
 }
 
-/// Fails if a folder is not empty.
+/// Fails if a directory is not empty.
 fn expect_empty(path: &Path) -> Result<(), RecordError> {
     match entries(path)?.into_iter().next() {
         Some(entry) => Err(RecordError::NotEmpty { path: path.to_owned(), entry }),
@@ -153,7 +153,7 @@ fn expect_empty(path: &Path) -> Result<(), RecordError> {
     }
 }
 
-/// Returns the names in a folder, in ascending order.
+/// Returns the names in a directory, in ascending order.
 fn entries(path: &Path) -> Result<Vec<String>, SystemError> {
     let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
     let names: io::Result<Vec<_>> = fs::read_dir(path).and_then(|folder| folder.map(name).collect());
@@ -196,7 +196,7 @@ fn head(path: &Path) -> Option<String> {
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Removes the files of an earlier record. Other files in the folder are not changed.
+/// Removes the files of an earlier record. Other files in the directory are not changed.
 fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     for name in FILES {
         remove_file(&path.join(name))?;
@@ -209,13 +209,13 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
         for folder in NODE_FOLDERS.map(|name| node.join(name)) {
             or_absent(remove_tree(&folder), &folder)?;
         }
-        // This fails if the user has put other files into the folder, which are kept.
+        // This fails if the user has put other files into the directory, which are kept.
         let _ = fs::remove_dir(&node);
     }
     Ok(())
 }
 
-/// Returns the folders of the nodes in a record.
+/// Returns the directories of the nodes in a record.
 pub(super) fn node_folders(path: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let nodes = path.join(NODES);
     if !is_folder(&nodes) {
@@ -268,7 +268,8 @@ fn is_file(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.is_file())
 }
 
-/// Returns whether a path is a folder. A link to a folder is not one, because its target does not belong to the record.
+/// Returns whether a path is a directory. A link to a directory is not one, because its target does not belong to the
+/// record.
 fn is_folder(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.is_dir())
 }

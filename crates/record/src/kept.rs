@@ -1,4 +1,4 @@
-//! Keeps the records of runs that failed in one folder for each user, and removes old ones.
+//! Keeps the records of runs that failed in one directory for each user, and removes old ones.
 //!
 //! 1. All records together take no more than a limit, and no more than is still free on the disk. So a small disk stays
 //!    usable for later runs.
@@ -38,7 +38,7 @@ pub struct BadLimit {
     why: String,
 }
 
-/// The folder of all kept records.
+/// The directory of all kept records.
 #[derive(Clone, Debug)]
 pub struct KeptRecords {
     folder: PathBuf,
@@ -47,7 +47,7 @@ pub struct KeptRecords {
     age_seconds: i64,
 }
 
-/// A record in the folder.
+/// A record in the directory.
 struct Entry {
     path: PathBuf,
     bytes: u64,
@@ -58,7 +58,7 @@ struct Entry {
 type FileTime = (i64, i64);
 
 impl KeptRecords {
-    /// Returns the user's records in the folder for temporary files, or `None` if none are kept.
+    /// Returns the user's records in the directory for temporary files, or `None` if none are kept.
     ///
     /// # Errors
     /// A limit in the environment is no whole number.
@@ -124,13 +124,13 @@ impl KeptRecords {
     /// Moves a complete record here, after [`Self::make_room_for`]. Returns its new path.
     ///
     /// # Errors
-    /// The file system fails, or somebody else has taken the folder.
+    /// The file system fails, or somebody else has taken the directory.
     pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
         let take = || {
             self.make_own_folder()?;
             // The ends of long files were written after room was made.
             self.remove_old(size_of(record), None);
-            // An empty folder reserves the name, and is replaced.
+            // An empty directory reserves the name, and is replaced.
             let place = tempfile::Builder::new().prefix("").tempdir_in(&self.folder)?.keep();
             fs::rename(record, &place)?;
             Ok(place)
@@ -142,7 +142,7 @@ impl KeptRecords {
         SystemError::while_trying(|| format!("keep the record of the run in {}", self.folder.display()))
     }
 
-    /// Creates the folder, in which only this user may write.
+    /// Creates the directory, in which only this user may write.
     fn make_own_folder(&self) -> io::Result<()> {
         match DirBuilder::new().mode(0o700).create(&self.folder) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
@@ -216,7 +216,7 @@ fn free_bytes(folder: &Path) -> Option<u64> {
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Returns how many bytes a file or folder takes on the disk. What is gone or cannot be read takes none.
+/// Returns how many bytes a file or directory takes on the disk. What is gone or cannot be read takes none.
 fn size_of(path: &Path) -> u64 {
     /// The unit of [`MetadataExt::blocks`].
     const BLOCK: u64 = 512;
@@ -269,7 +269,7 @@ mod tests {
         KeptRecords::below(temporary, value_of).unwrap().unwrap()
     }
 
-    /// Makes a record older. The time of a folder changes with its contents, so that this comes last.
+    /// Makes a record older. The time of a directory changes with its contents, so that this comes last.
     fn age(record: &Path, days: u64) {
         let (kept, _) = file_time(&fs::metadata(record).unwrap());
         let then = Timespec { tv_sec: kept - days.cast_signed() * DAY_SECONDS, tv_nsec: 0 };

@@ -4,9 +4,9 @@
 //! process id or the time of day.
 //!
 //! What is kept:
-//! 1. A folder that the user has named is kept in full, however the run ends.
-//! 2. A temporary folder is removed after the run, unless the run failed: then it is moved to the [`KeptRecords`]. Of a
-//!    long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
+//! 1. A directory that the user has named is kept in full, however the run ends.
+//! 2. A temporary directory is removed after the run, unless the run failed: then it is moved to the [`KeptRecords`].
+//!    Of a long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
 //! 3. If splitbrain itself panics, the record is kept too, for a bug report.
 
 mod file;
@@ -35,7 +35,7 @@ use splitbrain_host::fixed_modes;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_sim::experiment::{PlainOutput, SnapshotOutput, Transcript};
 
-/// The length of the beginning of each file in a temporary folder, in bytes: for a run that can be repeated, and for
+/// The length of the beginning of each file in a temporary directory, in bytes: for a run that can be repeated, and for
 /// one that cannot.
 const BEGINNING_OF_REPEATABLE: u64 = 256 * 1024;
 const BEGINNING: u64 = 1024 * 1024 * 1024;
@@ -43,7 +43,7 @@ const BEGINNING: u64 = 1024 * 1024 * 1024;
 /// The record of a run in progress.
 pub struct RunRecord {
     folder: PathBuf,
-    /// The folder, if it is removed after the run.
+    /// The directory, if it is removed after the run.
     temporary: Option<TemporaryDirectory>,
     /// The place for a temporary record of a run that failed, if such records are kept.
     kept: Option<KeptRecords>,
@@ -53,7 +53,7 @@ pub struct RunRecord {
 
 /// A temporary record that was kept.
 pub struct KeptRecord {
-    /// The folder of the record.
+    /// The directory of the record.
     pub path: PathBuf,
     /// Whether the record is complete.
     pub is_whole: bool,
@@ -69,7 +69,7 @@ impl RunRecord {
     /// Starts a record.
     ///
     /// # Errors
-    /// The folder that the user has named cannot be used, or the file system fails.
+    /// The directory that the user has named cannot be used, or the file system fails.
     pub fn begin(place: &RecordDestination) -> Result<Self, RecordError> {
         let beginning = match place {
             RecordDestination::Temporary { is_repeatable } | RecordDestination::OfRunner { is_repeatable, .. } => {
@@ -104,13 +104,13 @@ impl RunRecord {
         self.files[SCRIPT].sink()
     }
 
-    /// Returns the folder that contains a folder for each node.
+    /// Returns the directory that contains a directory for each node.
     #[must_use]
     pub fn nodes(&self) -> PathBuf {
         self.folder.join(folder::NODES)
     }
 
-    /// Returns the folder of the record if it is removed after the run.
+    /// Returns the directory of the record if it is removed after the run.
     #[must_use]
     pub fn temporary(&self) -> Option<&Path> {
         self.temporary.as_ref().map(TemporaryDirectory::path)
@@ -141,7 +141,7 @@ impl RunRecord {
     /// Ends the record. Returns a temporary record that was kept.
     ///
     /// # Errors
-    /// A file cannot be written, or the temporary folder cannot be moved or removed.
+    /// A file cannot be written, or the temporary directory cannot be moved or removed.
     pub fn conclude(mut self, verdict: Verdict) -> Result<Option<KeptRecord>, SystemError> {
         let Some(temporary) = self.temporary.take() else { return self.finish_files().map(|_| None) };
         if is_failure(verdict)
@@ -177,7 +177,7 @@ fn is_failure(verdict: Verdict) -> bool {
 
 impl Drop for RunRecord {
     fn drop(&mut self) {
-        // Without a panic, a temporary folder is removed when it is dropped.
+        // Without a panic, a temporary directory is removed when it is dropped.
         let (Some(temporary), true) = (self.temporary.take(), std::thread::panicking()) else { return };
         // Errors are ignored: a second panic would abort the process before the path is printed.
         if let Some(Ok(record)) = self.kept.as_ref().map(|kept| self.keep(&temporary, kept)) {

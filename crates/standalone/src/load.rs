@@ -104,7 +104,7 @@ pub struct LatencyPercentiles {
 /// beginning.
 ///
 /// # Errors
-/// A client cannot start, or a server refuses it for good.
+/// A client cannot start, or a server refuses it permanently.
 pub fn put_load(load: Load, progress: impl Fn(u64, Span) + 'static) -> Result<LoadFigures, FatalError> {
     system::run(async move {
         let mut signals = Signals::listen()?;

@@ -1,4 +1,4 @@
-//! `client`: runs a client of a cluster by hand, with a console, or puts load on a cluster. Without an id it runs a
+//! `client`: runs a client of a standalone cluster, with a console, or puts load on a cluster. Without an id it runs a
 //! client session that speaks the node protocol on standard input and output.
 
 mod load;

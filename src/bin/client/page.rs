@@ -1,4 +1,4 @@
-//! `client bench --html`: the page of a load, with its figures and its timeline.
+//! `client bench --html`: the page of a load, with its metrics and its timeline.
 //!
 //! A file that is no page of splitbrain is never replaced.
 

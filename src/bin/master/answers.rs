@@ -15,8 +15,8 @@ const MAX_BUDGET_CHECKS: u32 = 25;
 /// The memory that the search may use, in bytes.
 const BYTES: usize = 1 << 26;
 
-/// Returns the answers that the servers' consistency forbids, as a text, or `None` if there are none. A violation that
-/// takes long to find is not found.
+/// Returns the answers that the servers' consistency forbids, as a string, or `None` if there are none. A violation
+/// that takes long to find is not found.
 pub fn broken_promise(history: &str, promise: Consistency) -> Option<String> {
     let calls = on_keys(&read_history(history).ok()?);
     let (name, judged) = match promise {

@@ -18,7 +18,7 @@ use crate::arguments::CheckArguments;
 use crate::check_process::{CheckProcess, Judged};
 use crate::common::{Failure, conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
 
-/// The names of histories in a folder: those of a record, of Maelstrom and of Jepsen.
+/// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
 
 /// The options of the user for all histories.
@@ -116,7 +116,7 @@ struct HistoryParts {
     warnings: Vec<String>,
 }
 
-/// Returns the path of the history in a folder, or the path itself if there is none.
+/// Returns the path of the history in a directory, or the path itself if there is none.
 fn history_in(path: &Path) -> PathBuf {
     let there = HISTORIES.iter().map(|name| path.join(name)).find(|path| path.is_file());
     there.unwrap_or_else(|| path.to_owned())
@@ -191,7 +191,7 @@ impl<'a> CheckOptions<'a> {
     fn judge(&self, path: &Path, history: &mut HistoryParts) -> Result<Vec<HistoryVerdict>, String> {
         let mut parts = Vec::new();
         for workload in &mut history.workloads {
-            // In a run of ours the keys of a workload are new.
+            // In a run of splitbrain the keys of a workload are new.
             if !history.is_own
                 && let Some(state) = self.initial
             {

@@ -27,7 +27,7 @@ pub const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// Why a subcommand ends without a result.
 pub enum Failure {
-    /// The user made a mistake, which this text explains.
+    /// The user made a usage error, which this text explains.
     Mistake(String),
     /// The environment failed, such as a file or a process.
     Environment(SystemError),
@@ -40,13 +40,13 @@ impl From<SystemError> for Failure {
 }
 
 impl From<DiagnosticReport> for Failure {
-    fn from(mistakes: DiagnosticReport) -> Self {
-        if mistakes.is_out_of_memory {
+    fn from(errors: DiagnosticReport) -> Self {
+        if errors.is_out_of_memory {
             let text = "it does not fit into the available memory; raise the memory limit, or split the script";
             let source = io::Error::new(io::ErrorKind::OutOfMemory, text);
             return Self::Environment(SystemError { attempt: "parse the script".to_owned(), source });
         }
-        Self::Mistake(mistakes.to_string())
+        Self::Mistake(errors.to_string())
     }
 }
 
@@ -122,7 +122,7 @@ fn read_to_exit(mut input: impl BufRead, mut notation: Option<Notation>) -> io::
     }
 }
 
-/// Returns the mistake that a script does not exist, with the subcommand that the user may have meant.
+/// Returns the error that a script does not exist, with the subcommand that the user may have meant.
 fn missing(name: &str) -> Failure {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
@@ -130,7 +130,7 @@ fn missing(name: &str) -> Failure {
     Failure::Mistake(format!("error: script `{name}` does not exist{meant}"))
 }
 
-/// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
+/// Returns the error that a directory was named in place of a script, with the subcommand that takes this directory.
 fn folder(path: &Path) -> Failure {
     let advice = if path.join(TRACE).exists() {
         format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path))
@@ -191,7 +191,7 @@ pub fn print(text: impl AsRef<[u8]>) -> Result<Verdict, Failure> {
     print_for_reader(text).map(|()| Verdict::Passed)
 }
 
-/// Prints a text on standard output. A reader such as `head` may close the output early, which is not an error.
+/// Prints a string on standard output. A reader such as `head` may close the output early, which is not an error.
 pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_ref()).and_then(|()| out.flush()) {
@@ -202,7 +202,7 @@ pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), Failure> {
     }
 }
 
-/// Returns whether goldens are written (`--accept`) or compared.
+/// Returns whether golden files are written (`--accept`) or compared.
 pub fn mode(accept: bool) -> Result<Mode, Failure> {
     let mode = if accept { Mode::accept() } else { Ok(Mode::Compare) };
     mode.map_err(|in_ci| Failure::Mistake(format!("error: {in_ci}")))
@@ -218,12 +218,12 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
     Ok(file)
 }
 
-/// Removes a folder when the returned value is dropped, or when the master ends in any other way.
+/// Removes a directory when the returned value is dropped, or when the master ends in any other way.
 pub fn remove_at_exit(folder: &Path, interruption: &Interruption) -> Removal {
     Removal::at_exit(interruption, folder, PathBuf::from(OWN_PROGRAM))
 }
 
-/// Returns what starts nodes: in the master's memory, or as processes that keep their files in the folder `nodes`.
+/// Returns what starts nodes: in the master's memory, or as processes that keep their files in the directory `nodes`.
 pub fn spawner(
     in_process: bool,
     nodes: PathBuf,
@@ -237,7 +237,7 @@ pub fn spawner(
     Box::new(processes(nodes, limits, interruption).with_time(time))
 }
 
-/// Returns what starts nodes as processes of this program. They keep their files in the folder `nodes`.
+/// Returns what starts nodes as processes of this program. They keep their files in the directory `nodes`.
 pub fn processes(nodes: PathBuf, limits: &WallLimits, interruption: &Interruption) -> Processes {
     let step_limit = Duration::from_secs(limits.step);
     Processes::on_this_processor(PathBuf::from(OWN_PROGRAM), nodes, step_limit, interruption.clone())

@@ -1,4 +1,4 @@
-//! `master compare`: runs one script under several protocols, and prints their figures side by side.
+//! `master compare`: runs one script under several protocols, and prints their metrics side by side.
 
 use std::io;
 
@@ -33,7 +33,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
         names => names.iter().filter_map(|name| Protocol::named(name)).collect(),
     };
     refuse_impossible(&source, &script, &protocols)?;
-    let comparison = carry_out_under(arguments, &script, &protocols)?;
+    let comparison = run_under(arguments, &script, &protocols)?;
     let verdict = comparison.verdict();
     if verdict != Verdict::Interrupted {
         print(match arguments.format {
@@ -49,9 +49,9 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
     let (mut possible, mut texts) = (Vec::new(), Vec::new());
     for protocol in protocols {
         match check(&script.statements, Some(protocol)) {
-            mistakes if mistakes.is_empty() => possible.push(protocol.name),
-            mistakes => {
-                texts.push(format!("under {}:\n{}", protocol.name, DiagnosticReport::gather(source, mistakes)));
+            errors if errors.is_empty() => possible.push(protocol.name),
+            errors => {
+                texts.push(format!("under {}:\n{}", protocol.name, DiagnosticReport::gather(source, errors)));
             }
         }
     }
@@ -66,17 +66,17 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
 }
 
 /// Runs the script under one protocol after the other, until a signal interrupts it.
-fn carry_out_under(
+fn run_under(
     arguments: &CompareArguments,
     script: &Script,
     protocols: &[&'static Protocol],
 ) -> Result<Comparison, SystemError> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
-    // The signal handlers come before the first temporary folder, so that a signal does not leave one behind.
+    // The signal handlers come before the first temporary directory, so that a signal does not leave one behind.
     let interruption = listen()?;
     let mut comparison = Comparison::default();
     for protocol in protocols {
-        let result = carry_out_once(arguments, script, protocol, &interruption)?;
+        let result = run_once(arguments, script, protocol, &interruption)?;
         comparison.results.push(result);
         if interruption.happened() {
             break;
@@ -86,7 +86,7 @@ fn carry_out_under(
 }
 
 /// Runs the script once, and prints what it reports together with the name of the protocol.
-fn carry_out_once(
+fn run_once(
     arguments: &CompareArguments,
     script: &Script,
     protocol: &'static Protocol,

@@ -121,7 +121,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
     })
 }
 
-/// Returns the path of an option's folder without links.
+/// Returns the path of an option's directory without links.
 fn existing(option: &str, folder: &Path) -> Result<PathBuf, Failure> {
     let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
     found.ok_or_else(|| {

@@ -30,7 +30,7 @@ pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
         let script = script_of(arguments, seed)?;
         let verdict = run_test(arguments, &script)?;
         if verdict != Verdict::Passed || seed == last {
-            // The verdict is a comment, so that all lines behind the heading can be saved as a script.
+            // The verdict is a comment, so that all lines after the heading can be saved as a script.
             print(format!("\nThe same run as a script:\n\n{script}\n# verdict: {}\n", in_words(verdict)))?;
             return Ok(verdict);
         }
@@ -49,7 +49,7 @@ fn in_words(verdict: Verdict) -> &'static str {
 fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, Failure> {
     let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
     let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
-    run_written(&arguments.run_arguments(), &source, script.as_bytes(),  &show_logs)
+    run_written(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
 }
 
 /// Prints what the nodes have written to standard error.

@@ -191,7 +191,7 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
     run_parsed(arguments, mode, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
 
-/// Runs a script that was generated, and is in no file. `look` is called with the folder of the nodes after the run.
+/// Runs a script that was generated, and is in no file. `look` is called with the directory of the nodes after the run.
 fn run_written(
     arguments: &RunArguments,
     source: &Source,
@@ -366,7 +366,7 @@ fn recorded(
         follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master test`".to_owned()))?;
     }
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
-    // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
+    // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
     let record = RunRecord::begin(&destination(arguments, source)).map_err(|error| match error {
         RecordError::Environment(error) => Failure::Environment(error),

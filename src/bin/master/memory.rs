@@ -70,7 +70,7 @@ fn has_room(used: u64, more: u64) -> bool {
         && free("MemAvailable:").is_none_or(|available| more <= available + free("SwapFree:").unwrap_or(0))
 }
 
-/// Returns the figure behind a name in a file of the kernel, which counts in KiB.
+/// Returns the figure after a name in a file of the kernel, which counts in KiB.
 fn bytes_in(path: &str, name: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     let figure = text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;

@@ -10,7 +10,7 @@ use splitbrain_diagram::{View, is_far_too_high, read_diagram};
 
 use crate::common::open_trace;
 
-/// The lengths of the beginnings that are tried, in bytes. Each is read anew, so they are few.
+/// The lengths of the beginnings that are tried, in bytes. Each is read again, so they are few.
 const BEGINNINGS: [u64; 4] = [1 << 20, 1 << 22, 1 << 24, 1 << 26];
 
 /// Watches whether a picture gets too high. Clones share the result.

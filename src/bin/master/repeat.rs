@@ -13,7 +13,7 @@ use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 
 /// Returns the command line that repeats this run.
 pub fn repeat_line(arguments: &RunArguments) -> String {
-    // The folder contains the record of this run, so the next one has to replace it.
+    // The directory contains the record of this run, so the next one has to replace it.
     run_line(arguments, |command| match &arguments.out {
         Some(folder) => command.option("--out", folder).literal("--force"),
         None => command,
@@ -21,7 +21,7 @@ pub fn repeat_line(arguments: &RunArguments) -> String {
 }
 
 /// Returns the command line that repeats this run with a complete record. The user replaces `DIR` by the name of a
-/// folder.
+/// directory.
 pub fn record_line(arguments: &RunArguments) -> String {
     run_line(arguments, |command| command.literal("--out DIR"))
 }

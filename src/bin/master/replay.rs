@@ -14,7 +14,7 @@ use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, R
 use crate::arguments::ReplayArguments;
 use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};
 
-/// Replays a recording, or the trace in a file or in the folder of a record. Prints whether the nodes behaved as
+/// Replays a recording, or the trace in a file or in the directory of a record. Prints whether the nodes behaved as
 /// before.
 pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let path = if arguments.record.is_dir() { arguments.record.join(TRACE) } else { arguments.record.clone() };

@@ -60,7 +60,7 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     let runs = chosen_runs(arguments)?;
     arguments.html.iter().chain(&arguments.svg).try_for_each(|file| refuse_foreign(file))?;
     let _orphans = Orphans::adopt()?;
-    // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
+    // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
     let folder =
         TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
@@ -344,7 +344,7 @@ fn add_states(
     Ok(())
 }
 
-/// Returns a mistake if a file would be replaced that is not a drawing of splitbrain.
+/// Returns an error if a file would be replaced that is not a drawing of splitbrain.
 fn refuse_foreign(file: &Path) -> Result<(), Failure> {
     if ![PAGE_MARK, PICTURE_MARK].iter().any(|mark| may_be_replaced(file, mark)) {
         let text =
@@ -452,7 +452,7 @@ fn plain(_tone: Tone, text: &str) -> String {
     text.to_owned()
 }
 
-/// Colours a text. All colours are readable on a light and on a dark background.
+/// Colours a string. All colours are readable on a light and on a dark background.
 fn painted(tone: Tone, text: &str) -> String {
     const TYPES: [AnsiColor; 4] = [AnsiColor::Cyan, AnsiColor::Magenta, AnsiColor::BrightBlue, AnsiColor::Green];
     let style = match tone {

@@ -1,4 +1,4 @@
-//! `master test`: compares the transcripts of scripts with their goldens.
+//! `master test`: compares the transcripts of scripts with their golden files.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,14 +25,14 @@ use crate::repeat::limit_options;
 /// The environment variable in which GitHub Actions names the file for the page of the job.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
-/// Compares scripts with their goldens, or writes the goldens.
+/// Compares scripts with their golden files, or writes the golden files.
 pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
     let mode = mode(arguments.accept)?;
     let mut reports = reports(arguments).map_err(|error| match error {
         ReportError::ForeignFile { .. } => Failure::Mistake(format!("error: {error}")),
         ReportError::Environment(error) => Failure::Environment(error),
     })?;
-    // These come first, so that a signal leaves neither a process nor a temporary folder behind.
+    // These come first, so that a signal leaves neither a process nor a temporary directory behind.
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
     match splitbrain_golden::test(&suite(arguments, mode), &interruption, &mut reports) {

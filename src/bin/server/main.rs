@@ -1,4 +1,4 @@
-//! `server`: runs a server of a cluster by hand, with a console. Without an id it runs a server that speaks the node
+//! `server`: runs a server of a standalone cluster, with a console. Without an id it runs a server that speaks the node
 //! protocol on standard input and output.
 
 use std::io::IsTerminal as _;
@@ -50,7 +50,7 @@ fn serve(id: u32, arguments: ServerArguments) -> Result<Verdict, FatalError> {
 }
 
 /// Serves the node protocol on standard input and output until the input ends. Without `folder`, records are kept in
-/// the folder that the environment names. If there is none either, they are not kept.
+/// the directory that the environment names. If there is none either, they are not kept.
 fn speak_node_protocol(protocol: Option<&'static Protocol>, folder: Option<&Path>) -> ExitCode {
     // The host names the members, so nothing would stop it from changing those of a standalone server.
     let directory = folder.map(Path::to_owned).or_else(|| std::env::var_os(node::DATA_FOLDER).map(PathBuf::from));

@@ -92,7 +92,8 @@ impl<'h> SortKey<'h> {
     }
 }
 
-/// Returns the first eight bytes of a text, padded with zeros. A smaller number means a lexicographically smaller text.
+/// Returns the first eight bytes of a string, padded with zeros. A smaller number means a lexicographically smaller
+/// text.
 pub(super) fn first_bytes(text: &str) -> u64 {
     text.bytes().zip((0..u64::BITS).step_by(8).rev()).fold(0, |start, (byte, shift)| start | u64::from(byte) << shift)
 }

@@ -144,8 +144,8 @@ pub(super) fn scattered(number: u128) -> u128 {
 pub(super) enum Beginnings {
     /// One value, or none.
     Value(TextHash),
-    /// The beginnings of a text, or the elements of a set, in ascending order. Each is half of a fingerprint: to take a
-    /// state for possible that is not only costs time.
+    /// The beginnings of a string, or the elements of a set, in ascending order. Each is half of a fingerprint: to take
+    /// a state for possible that is not only costs time.
     Parts(Vec<u64>),
     /// The numbers up to this one.
     UpTo(i64),
@@ -164,8 +164,8 @@ impl Beginnings {
             (_, HistoryAction::Read(found)) => {
                 let text = found.unwrap_or_default();
                 let mut word = TextHash::EMPTY;
-                let longer = text.char_indices().map(|(at, letter)| {
-                    word = word.then(TextHash::of(&text[at..at + letter.len_utf8()]));
+                let longer = text.char_indices().map(|(at, c)| {
+                    word = word.then(TextHash::of(&text[at..at + c.len_utf8()]));
                     word
                 });
                 longer.chain([TextHash::EMPTY]).map(half).collect()

@@ -277,7 +277,7 @@ pub(super) fn by_key(operations: &[CheckedOperation]) -> BTreeMap<Option<&str>, 
 pub enum ModelName {
     /// A value, which is read, written and replaced.
     Register,
-    /// A text, which is read, written and replaced like a value, and to which texts are appended.
+    /// A string, which is read, written and replaced like a value, and to which texts are appended.
     Text,
     /// A set, to which elements are added.
     Set,

@@ -49,8 +49,8 @@ fn order(operations: &[Candidate<'_>], positions: Vec<Option<Position>>) -> Foun
     Found::Order(placed.into_iter().map(|(_, index)| index).collect())
 }
 
-/// Returns the position of each operation on a text. A position is `None` for an append of unknown outcome that nobody
-/// read.
+/// Returns the position of each operation on a string. A position is `None` for an append of unknown outcome that
+/// nobody read.
 ///
 /// Returns `Some(None)` if no order explains a read, and `None` if reads do not show the order: then another search
 /// must judge the text.
@@ -88,7 +88,7 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
                 }
                 positions[index] = Some((found.len(), false));
             }
-            // An append that nobody read comes behind everything that was read.
+            // An append that nobody read comes after everything that was read.
             _ if positions[index].is_none() && operation.ended.is_some() => {
                 positions[index] = Some((longest.len(), true));
             }
@@ -99,7 +99,7 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
     Some(positions.iter().flatten().all(|(at, _)| is_boundary[*at]).then_some(positions))
 }
 
-/// The appended texts in lexicographic order, in which the prefixes of a text come before it.
+/// The appended texts in lexicographic order, in which the prefixes of a string come before it.
 struct Pieces<'h>(Vec<Piece<'h>>);
 
 struct Piece<'h> {
@@ -141,7 +141,7 @@ impl<'h> Pieces<'h> {
         self.prefix_before(end, text).map(|index| &self.0[index])
     }
 
-    /// Returns the longest prefix of a text that sorts at `end`. Each one is also a prefix of the piece before `end`.
+    /// Returns the longest prefix of a string that sorts at `end`. Each one is also a prefix of the piece before `end`.
     fn prefix_before(&self, end: usize, text: &str) -> Option<usize> {
         let mut prefixes = std::iter::successors(end.checked_sub(1), |index| self.0[*index].shorter);
         prefixes.find(|index| text.starts_with(self.0[*index].text))
@@ -192,7 +192,7 @@ fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Positi
         positions[read] = Some((elements.len(), false));
     }
     for (index, operation) in operations.iter().enumerate() {
-        // An addition that nobody read comes behind everything that was read.
+        // An addition that nobody read comes after everything that was read.
         if positions[index].is_none() && operation.ended.is_some() {
             positions[index] = Some((known, true));
         }

@@ -28,7 +28,7 @@ use crate::consistency::search::open::{OpenList, OpenUnknown};
 
 /// Among how many operations rule 3 looks for a write. If the next read is further away, one is taken to be there.
 const LOOK_AHEAD: usize = 128;
-/// About how many bytes it takes to remember a situation, beside those of its state.
+/// About how many bytes it takes to remember a situation, besides those of its state.
 const SITUATION_BYTES: usize = 32;
 
 /// Searches for an order by trying. Returns [`Found::NothingAt`] if there is none.

@@ -170,12 +170,12 @@ mod tests {
     #[test]
     fn a_linearizable_store_keeps_every_session() {
         for seed in 0..300 {
-            let mut dice = Dice::new(Draw::of(seed));
+            let mut rng = Dice::new(Draw::of(seed));
             let mut text = "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned();
             // For each client that waits: its operation, the value, and whether the operation has taken effect.
             let (mut held, mut waiting) = (0, [None; 3]);
             for time in 1..100 {
-                let client = dice.index(3);
+                let client = rng.index(3);
                 let mut line = |phase: &str, f: &str, value: u64| {
                     let value = (value > 0).then_some(value);
                     let event = serde_json::json!({"time": time, "process": client, "client": format!("c{client}"),
@@ -184,7 +184,7 @@ mod tests {
                 };
                 waiting[client] = match waiting[client] {
                     None => {
-                        let (f, value) = dice.one_of(&[("get", 0), ("put", time)]);
+                        let (f, value) = rng.one_of(&[("get", 0), ("put", time)]);
                         line("invoke", f, value);
                         Some((f, value, false))
                     }

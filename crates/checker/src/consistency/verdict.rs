@@ -16,7 +16,7 @@ use crate::history::{Call, HistoryError};
 /// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryVerdict {
-    /// Passed, failed or undecided; a mistake if an operation does not fit the model.
+    /// Passed, failed or undecided; an error if an operation does not fit the model.
     pub verdict: Verdict,
     /// The first line says what was checked. Further lines say why the history does not hold, or is undecided.
     pub text: String,
@@ -263,8 +263,8 @@ pub fn explanation(calls: &[Call], model: ModelName, budget: &Budget<'_>) -> Exp
     }
 }
 
-/// Returns the problem, without a text, of the call at index `broken`, whose answer is the first that nothing explains.
-/// The calls are those for [`explanation`], of a register.
+/// Returns the problem, without a string, of the call at index `broken`, whose answer is the first that nothing
+/// explains. The calls are those for [`explanation`], of a register.
 ///
 /// # Panics
 /// A call is none that checkers know, or that at `broken` was not answered.

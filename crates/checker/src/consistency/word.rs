@@ -8,11 +8,11 @@ const MODULUS: u64 = (1 << 61) - 1;
 /// The bases of both hashes, which are polynomials: any large numbers.
 const BASES: [u64; 2] = [1_162_261_467_981_234_567, 1_853_020_188_851_841_533];
 
-/// A text, represented by its length and two hashes.
+/// A string, represented by its length and two hashes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TextHash {
     hashes: [u64; 2],
-    /// Each base to the power of the text's length. The hashes of a text in front of this one are multiplied by it.
+    /// Each base to the power of the text's length. The hashes of a string in front of this one are multiplied by it.
     powers: [u64; 2],
 }
 
@@ -20,7 +20,7 @@ impl TextHash {
     /// The empty text.
     pub const EMPTY: Self = Self { hashes: [0, 0], powers: [1, 1] };
 
-    /// Returns the hash of a text.
+    /// Returns the hash of a string.
     pub fn of(text: &str) -> Self {
         text.bytes().fold(Self::EMPTY, |word, byte| word.then(Self { hashes: [u64::from(byte) + 1; 2], powers: BASES }))
     }
@@ -30,7 +30,7 @@ impl TextHash {
         u128::from(self.hashes[0]) << 64 | u128::from(self.hashes[1])
     }
 
-    /// Returns the hash of this text with another one behind it.
+    /// Returns the hash of this text with another one after it.
     pub fn then(self, other: Self) -> Self {
         let part = |place: usize| {
             let moved = product(self.hashes[place], other.powers[place]);

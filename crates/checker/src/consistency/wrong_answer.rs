@@ -16,8 +16,8 @@ pub const SHOW_ANY_SCRIPT: &str = "master show SCRIPT";
 
 /// How many operations an explanation shows, and how many elements of a set.
 pub(super) const SHOWN: usize = 12;
-/// How many letters of a value are shown from its beginning, and from its end.
-const SHOWN_LETTERS: usize = 200;
+/// How many characters of a value are shown from its beginning, and from its end.
+const SHOWN_CHARACTERS: usize = 200;
 /// How many values are tried in place of an impossible one.
 const TRIED: usize = 20;
 /// How many operations before the wrong answer may change their order for such a value. Earlier ones keep theirs.
@@ -236,11 +236,11 @@ pub(super) fn shortly(operation: &CheckedOperation, is_known: bool) -> String {
 /// Returns a value without its middle, if it is long.
 fn shortened(value: &str) -> String {
     let count = value.chars().count();
-    if count <= 3 * SHOWN_LETTERS {
+    if count <= 3 * SHOWN_CHARACTERS {
         return value.to_owned();
     }
-    let part = |from: usize| value.chars().skip(from).take(SHOWN_LETTERS).collect::<String>();
-    format!("{} … {} more characters … {}", part(0), count - 2 * SHOWN_LETTERS, part(count - SHOWN_LETTERS))
+    let part = |from: usize| value.chars().skip(from).take(SHOWN_CHARACTERS).collect::<String>();
+    format!("{} … {} more characters … {}", part(0), count - 2 * SHOWN_CHARACTERS, part(count - SHOWN_CHARACTERS))
 }
 
 /// Returns the first elements, and how many more there are.

@@ -115,7 +115,7 @@ impl CallOutcome {
         match answer {
             None => Self::Unknown,
             Some(body) if body["type"] != "error" => Self::Answered(Answer::Message(body)),
-            // An error without a valid code does not say whether the request was carried out.
+            // An error without a valid code does not say whether the request was executed.
             Some(body) => error_code(&body).map_or(Self::Unknown, Self::of_error),
         }
     }

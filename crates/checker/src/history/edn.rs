@@ -40,7 +40,7 @@ impl<'t> EdnError<'t> {
     }
 }
 
-/// Reads the elements of a text one by one.
+/// Reads the elements of a string one by one.
 pub(super) struct Reader<'t> {
     /// The text that was not read yet.
     pub rest: &'t str,
@@ -170,12 +170,12 @@ impl<'t> Reader<'t> {
 
     /// Reads a character such as `\a` or `\newline`. The first one after the backslash may be a delimiter: `\(`.
     fn character(&mut self) -> Edn<'t> {
-        let end = self.rest.char_indices().skip(2).find(|(_, letter)| !letter.is_alphanumeric());
+        let end = self.rest.char_indices().skip(2).find(|(_, c)| !c.is_alphanumeric());
         Edn::Token(self.take(end.map_or(self.rest.len(), |(at, _)| at)))
     }
 
     fn token(&mut self) -> &'t str {
-        let ends = |letter| is_separator(letter) || matches!(letter, '(' | ')' | '[' | ']' | '{' | '}' | '"' | ';');
+        let ends = |c| is_separator(c) || matches!(c, '(' | ')' | '[' | ']' | '{' | '}' | '"' | ';');
         // Names and numbers are skipped without decoding them.
         let plain = self.rest.bytes().take_while(|byte| matches!(byte, b'-'..=b':' | b'a'..=b'z')).count();
         self.take(self.rest[plain..].find(ends).map_or(self.rest.len(), |more| plain + more))
@@ -183,8 +183,8 @@ impl<'t> Reader<'t> {
 }
 
 /// Returns whether a character separates elements. A byte order mark does, because concatenated files have several.
-fn is_separator(letter: char) -> bool {
-    letter.is_whitespace() || matches!(letter, ',' | '\u{feff}')
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || matches!(c, ',' | '\u{feff}')
 }
 
 /// Returns the line and the column, both from 1, at which a slice of `text` begins.

@@ -209,7 +209,7 @@ fn pair<'e, 't>(value: &'e Edn<'t>) -> Option<&'e [Edn<'t>; 2]> {
 
 /// Reports keys that an event has twice. That is an error if a verdict depends on which value counts.
 fn check_duplicates(line: u64, fields: &[(Edn<'_>, Edn<'_>)], warnings: &mut HistoryWarnings) -> Result<(), String> {
-    // Keys that differ in their length or first letter are different, which spares most events the sorting.
+    // Keys that differ in their length or first character are different, which spares most events the sorting.
     let mut seen = 0_u128;
     let is_new = |(key, _): &(Edn<'_>, Edn<'_>)| {
         let Edn::Keyword(name) = key else { return true };

@@ -67,15 +67,15 @@ impl<'t> LogLine<'t> {
     }
 }
 
-/// Returns whether a text has an event of a client as a line of a log.
+/// Returns whether a string has an event of a client as a line of a log.
 pub(super) fn is_log(text: &str) -> bool {
     text.lines().any(|line| matches!(LogLine::of(line), Some(LogLine::Logged(_) | LogLine::Bare(_))))
 }
 
 /// Splits off the process of a client and the type without its colon. Events of the nemesis have no number.
 fn columns(text: &str) -> Option<(&str, &str, &str)> {
-    let text = text.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
-    let (process, rest) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).filter(|at| *at > 0)?);
+    let text = text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+    let (process, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).filter(|at| *at > 0)?);
     let rest = rest.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix(':')?;
     let (phase, rest) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
     Some((process, phase, rest))
@@ -123,8 +123,8 @@ pub(super) fn without_colors(text: &str) -> Cow<'_, str> {
     const INTRODUCER: &str = "\u{1b}[";
     let Some((first, rest)) = text.split_once(INTRODUCER) else { return text.into() };
     let parts = rest.split(INTRODUCER).map(|part| {
-        let end = part.trim_start_matches(|letter| matches!(letter, '0'..='?'));
-        end.strip_prefix(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(end)
+        let end = part.trim_start_matches(|c| matches!(c, '0'..='?'));
+        end.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(end)
     });
     std::iter::once(first).chain(parts).collect::<String>().into()
 }

@@ -46,7 +46,7 @@ pub struct History {
     process_of: BTreeMap<NodeName, i64>,
     /// The call in progress of each client.
     open: BTreeMap<NodeName, OpenCall>,
-    /// The servers that run a protocol of splitbrain. They carry out each request once, and give its answer again if the
+    /// The servers that run a protocol of splitbrain. They execute each request once, and give its answer again if the
     /// request is repeated. Not every program of a user does.
     own_servers: BTreeSet<NodeName>,
     /// The operations of each client that timed out, in the order of their invocations: an answer may still come.

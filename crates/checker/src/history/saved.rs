@@ -58,7 +58,7 @@ struct Omission {
     lines: u64,
 }
 
-/// A history that was read from a text.
+/// A history that was read from a string.
 pub struct SavedHistory {
     /// The calls, in the order of their invocations.
     pub calls: Vec<Call>,

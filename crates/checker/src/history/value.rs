@@ -68,7 +68,7 @@ fn invalid<'t>(token: &'t str, reason: &str) -> EdnError<'t> {
     EdnError::new(token, format!("{} {reason}", quoted(token)))
 }
 
-/// Returns the beginning of a text in backquotes, for a message.
+/// Returns the beginning of a string in backquotes, for a message.
 pub(super) fn quoted(text: &str) -> String {
     let end = text.char_indices().nth(MAX_QUOTED).map_or(text.len(), |(at, _)| at);
     format!("`{}{}`", text[..end].replace(char::is_control, " "), if end < text.len() { "…" } else { "" })
@@ -185,7 +185,7 @@ pub fn as_key(value: &Json) -> String {
     value.as_str().filter(|text| is_word(text)).map_or_else(|| as_edn(value), str::to_owned)
 }
 
-/// Returns whether EDN reads a text as a symbol.
+/// Returns whether EDN reads a string as a symbol.
 #[must_use]
 pub fn is_word(text: &str) -> bool {
     token::is_symbol(text) && !["nil", "true", "false"].contains(&text)
@@ -211,7 +211,7 @@ pub fn set_as_list(mut value: Json) -> Json {
 #[must_use]
 pub fn as_text(value: &Json) -> Cow<'_, str> {
     match (literal_of(value), value) {
-        (Some(edn), _) => token::character(edn).map_or(edn.into(), |letter| letter.to_string().into()),
+        (Some(edn), _) => token::character(edn).map_or(edn.into(), |c| c.to_string().into()),
         (None, Json::String(text)) => text.into(),
         (None, other) => as_edn(other).into(),
     }

@@ -13,7 +13,7 @@ struct Echo;
 
 impl Workload for Echo {
     fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
-        // The blanks at both ends find servers that trim texts: an answer must have the text unchanged.
+        // The spaces at both ends find servers that trim texts: an answer must have the text unchanged.
         json!({"type": "echo", "echo": format!(" Please echo {} ", dice.below(128))})
     }
 

@@ -89,8 +89,8 @@ impl Workload for Elements {
         self.neighbours.as_ref().map(|neighbours| json!({"type": "topology", "topology": neighbours}))
     }
 
-    fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
-        if dice.below(2) == 0 {
+    fn next(&mut self, _client: usize, rng: &mut Dice) -> Json {
+        if rng.below(2) == 0 {
             return json!({"type": "read"});
         }
         let number = self.first + self.elements.len() as u64;

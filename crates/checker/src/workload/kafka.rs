@@ -60,21 +60,21 @@ impl Workload for Logs {
         &["keys", "writes"]
     }
 
-    fn next(&mut self, client: usize, dice: &mut Dice) -> Json {
+    fn next(&mut self, client: usize, rng: &mut Dice) -> Json {
         let reader = self.readers.entry(client).or_default();
         if !reader.uncommitted.is_empty() {
             return json!({"type": "commit_offsets", "offsets": std::mem::take(&mut reader.uncommitted)});
         }
         // Now and then a client turns to other logs, and begins at their committed offsets.
-        if reader.next.is_empty() || dice.below(16) == 0 {
+        if reader.next.is_empty() || rng.below(16) == 0 {
             let keys: BTreeSet<_> =
-                (0..READ_AT_ONCE).map(|_| self.keys[dice.index(self.keys.len())].0.to_string()).collect();
+                (0..READ_AT_ONCE).map(|_| self.keys[rng.index(self.keys.len())].0.to_string()).collect();
             return json!({"type": "list_committed_offsets", "keys": keys});
         }
-        if dice.below(2) == 0 {
+        if rng.below(2) == 0 {
             return json!({"type": "poll", "offsets": reader.next});
         }
-        let place = dice.index(self.keys.len());
+        let place = rng.index(self.keys.len());
         let (key, messages) = self.keys[place];
         self.keys[place].1 += 1;
         if messages + 1 == self.messages_to_a_key {

@@ -119,13 +119,13 @@ pub trait Workload {
         None
     }
 
-    /// Returns the options of a script that change this workload, beside those of its pace.
+    /// Returns the options of a script that change this workload, besides those of its pace.
     fn used_options(&self) -> &'static [&'static str] {
         &[]
     }
 
     /// Returns the next request of a client, without its `msg_id`.
-    fn next(&mut self, client: usize, dice: &mut Dice) -> Json;
+    fn next(&mut self, client: usize, rng: &mut Dice) -> Json;
 
     /// Takes note of the answer to a request that succeeded.
     fn note_answer(&mut self, _client: usize, _request: &Json, _answer: &Json) {}
@@ -145,7 +145,7 @@ pub trait Workload {
     }
 
     /// Returns whether the workload is about what servers hold in the end. Otherwise the final requests are no part of
-    /// its figures, and a saved history needs none.
+    /// its metrics, and a saved history needs none.
     fn measures_the_end(&self) -> bool {
         false
     }
@@ -155,7 +155,7 @@ pub trait Workload {
         false
     }
 
-    /// Returns the fields that the answer to a request may have, beside those that every answer has. Maelstrom refuses
+    /// Returns the fields that the answer to a request may have, besides those that every answer has. Maelstrom refuses
     /// any other.
     fn answer_fields(&self, request: &Json) -> &'static [&'static str];
 

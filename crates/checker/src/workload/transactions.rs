@@ -110,11 +110,11 @@ impl Workload for Transactions {
         &["model", "keys", "length", "writes"]
     }
 
-    fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
-        let length = 1 + dice.below(self.longest);
+    fn next(&mut self, _client: usize, rng: &mut Dice) -> Json {
+        let length = 1 + rng.below(self.longest);
         let steps = (0..length).map(|_| {
-            let place = dice.index(self.keys.len());
-            if dice.below(2) == 0 {
+            let place = rng.index(self.keys.len());
+            if rng.below(2) == 0 {
                 return json!(["r", self.keys[place].0, null]);
             }
             let (key, writes) = &mut self.keys[place];

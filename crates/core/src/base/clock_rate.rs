@@ -28,7 +28,7 @@ impl fmt::Display for ClockRate {
     }
 }
 
-/// The reason why a text is not the rate of a clock.
+/// The reason why a string is not the rate of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAClockRate {
     /// The text is no decimal number.

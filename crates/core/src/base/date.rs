@@ -61,7 +61,7 @@ impl NodeDate {
     }
 }
 
-/// The reason why a text is no date.
+/// The reason why a string is no date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotADate {
     /// The text has neither of the two forms.

@@ -142,7 +142,7 @@ impl fmt::Display for NodeName {
     }
 }
 
-/// The error of a text that is no node's name.
+/// The error of a string that is no node's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid node name; expected `s`, `n` or `c` followed by a number, such as s1 or c7")]
 pub struct NotANodeName(pub String);
@@ -163,7 +163,7 @@ impl FromStr for NodeName {
     }
 }
 
-/// Parses a node's number: decimal, without sign, blanks or leading zeros, so that each node has exactly one name.
+/// Parses a node's number: decimal, without sign, spaces or leading zeros, so that each node has exactly one name.
 pub fn parse_number(digits: &str) -> Option<u32> {
     let canonical = digits == "0" || !digits.starts_with('0');
     let decimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -216,7 +216,7 @@ impl<'de> Deserialize<'de> for NodeName {
     }
 }
 
-/// One life of a node, from its start to its end: the number of earlier starts, so 0 for the first life.
+/// One lifetime of a node, from its start to its end: the number of earlier starts, so 0 for the first incarnation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u32);

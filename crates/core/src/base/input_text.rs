@@ -1,8 +1,8 @@
 //! Decodes all text that comes in: scripts, input of consoles, cluster files, golden files, records.
 //!
 //! Text is read as its author meant it, whichever way an editor has saved it: UTF-8 with or without a byte-order mark,
-//! UTF-16 with one, and lines that end with LF, CRLF or CR. A line may also hold characters that look like a blank or
-//! are invisible, and typographic quotes, which word processors insert. [`typed`] replaces them, and
+//! UTF-16 with one, and lines that end with LF, CRLF or CR. A line may also hold characters that look like a space or
+//! are invisible, and typographic quotes, which word CPU cores insert. [`typed`] replaces them, and
 //! [`first_disguised`] finds the first of them.
 //!
 //! Deliberately missing: guesses of a code page. Text without a mark is UTF-8.
@@ -45,11 +45,11 @@ const STRAY_BYTES: usize = 8;
 /// Returns whether these are the bytes of a program, a picture or an archive.
 ///
 /// A file is binary if its beginning has control characters that no editor writes, and is either not UTF-8 or has many
-/// of them. So a single control character in a text does not make it binary.
+/// of them. So a single control character in a string does not make it binary.
 #[must_use]
 pub fn is_binary(bytes: &[u8]) -> bool {
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
-        // UTF-16 has a zero byte in every ASCII letter, and is text all the same.
+        // UTF-16 has a zero byte in every ASCII character, and is text all the same.
         return false;
     }
     let beginning = &bytes[..bytes.len().min(TELLING_BYTES)];
@@ -65,8 +65,8 @@ pub fn is_binary(bytes: &[u8]) -> bool {
 /// Decodes UTF-16 without its mark; `unit` sets the byte order. `None` if it is not valid.
 fn from_utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
     let (units, rest) = bytes.as_chunks();
-    let letters = char::decode_utf16(units.iter().map(|two| unit(*two)));
-    if rest.is_empty() { letters.collect::<Result<_, _>>().ok() } else { None }
+    let chars = char::decode_utf16(units.iter().map(|two| unit(*two)));
+    if rest.is_empty() { chars.collect::<Result<_, _>>().ok() } else { None }
 }
 
 /// Returns `bytes` without the byte-order mark that some editors write before text in UTF-8.
@@ -75,10 +75,10 @@ pub fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(UTF_8_MARK).unwrap_or(bytes)
 }
 
-/// Returns the ASCII character that a look-alike stands for: a blank or a quote, or `Some(None)` for an invisible
+/// Returns the ASCII character that a look-alike stands for: a space or a quote, or `Some(None)` for an invisible
 /// character. `None` if the character is none of these, and stands for itself.
-fn typed_as(letter: char) -> Option<Option<char>> {
-    match letter {
+fn typed_as(c: char) -> Option<Option<char>> {
+    match c {
         '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' | '\u{3000}' => Some(Some(' ')),
         '\u{201c}'..='\u{201f}' | '\u{ab}' | '\u{bb}' => Some(Some('"')),
         '\u{2018}'..='\u{201b}' => Some(Some('\'')),
@@ -88,37 +88,37 @@ fn typed_as(letter: char) -> Option<Option<char>> {
     }
 }
 
-/// Returns the text with ordinary blanks and quotes in place of look-alikes, and without invisible characters.
+/// Returns the text with ordinary spaces and quotes in place of look-alikes, and without invisible characters.
 #[must_use]
 pub fn typed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || first_disguised(text).is_none() {
         return Cow::Borrowed(text);
     }
-    text.chars().filter_map(|letter| typed_as(letter).unwrap_or(Some(letter))).collect()
+    text.chars().filter_map(|c| typed_as(c).unwrap_or(Some(c))).collect()
 }
 
 /// Converts a byte position in the [typed](typed) text to the position of the same character in `text` itself.
 #[must_use]
 pub fn byte_before_typing(text: &str, at: usize) -> usize {
     let mut passed = 0;
-    let stands_there = |(_, letter): &(usize, char)| {
+    let stands_there = |(_, c): &(usize, char)| {
         let is_there = passed >= at;
-        passed += typed_as(*letter).unwrap_or(Some(*letter)).map_or(0, char::len_utf8);
+        passed += typed_as(*c).unwrap_or(Some(*c)).map_or(0, char::len_utf8);
         is_there
     };
     text.char_indices().find(stands_there).map_or(text.len(), |(byte, _)| byte)
 }
 
-/// Returns the first invisible character, or look-alike of a blank or a quote, with its byte position.
+/// Returns the first invisible character, or look-alike of a space or a quote, with its byte position.
 #[must_use]
 pub fn first_disguised(text: &str) -> Option<(usize, char)> {
-    text.char_indices().find(|(_, letter)| typed_as(*letter).is_some())
+    text.char_indices().find(|(_, c)| typed_as(*c).is_some())
 }
 
 /// Returns how messages name a character that [`first_disguised`] found: `a no-break space (U+00A0)`.
 #[must_use]
-pub fn name_of_disguised(letter: char) -> String {
-    let name = match (letter, typed_as(letter)) {
+pub fn name_of_disguised(c: char) -> String {
+    let name = match (c, typed_as(c)) {
         ('\u{a0}' | '\u{202f}', _) => "a no-break space",
         (BYTE_ORDER_MARK, _) => "a byte-order mark",
         ('\u{ad}', _) => "a soft hyphen",
@@ -126,7 +126,7 @@ pub fn name_of_disguised(letter: char) -> String {
         (_, Some(Some(_))) => "a typographic quote",
         _ => "an invisible character",
     };
-    format!("{name} (U+{:04X})", u32::from(letter))
+    format!("{name} (U+{:04X})", u32::from(c))
 }
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
             assert_eq!(typed(text), text);
         }
         assert_eq!(
-            first_disguised("a\u{a0}b").map(|(at, letter)| (at, name_of_disguised(letter))),
+            first_disguised("a\u{a0}b").map(|(at, c)| (at, name_of_disguised(c))),
             Some((1, "a no-break space (U+00A0)".to_owned()))
         );
     }

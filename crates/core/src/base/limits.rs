@@ -78,7 +78,7 @@ pub const LITERAL_DEPTH: usize = 64;
 pub const LITERAL_DIGITS: usize = 4300;
 /// The longest name of a snapshot, in bytes. The name is also the name of a file.
 pub const SNAPSHOT_NAME_BYTES: usize = 64;
-/// The most mistakes of one script that are shown. Further mistakes are only counted.
+/// The most errors of one script that are shown. Further errors are only counted.
 pub const MISTAKES_SHOWN: usize = 100;
 /// How many of the last lines of standard error are shown when a node has died.
 pub const STDERR_LINES_SHOWN: usize = 20;
@@ -96,8 +96,8 @@ pub const UNORDERED_TRIES: usize = 100_000;
 pub const UNORDERED_LOOKS: usize = 100_000_000;
 /// The most golden files without a script that a report for people lists.
 pub const UNREFERENCED_SHOWN: usize = 20;
-/// How long `master test` waits for the lock of a golden folder, in seconds of wall time. The lock is only held while a
-/// golden file is written, which takes milliseconds.
+/// How long `master test` waits for the lock of a golden directory, in seconds of wall time. The lock is only held
+/// while a golden file is written, which takes milliseconds.
 pub const GOLDEN_LOCK_WALL_SECONDS: u64 = 10;
 /// The most lines of state that are shown with an expectation that the state decided.
 pub const STATE_LINES_SHOWN: usize = 10;

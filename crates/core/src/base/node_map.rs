@@ -134,13 +134,13 @@ mod tests {
     /// The map equals a `BTreeMap` after any sequence of insertions and removals.
     #[test]
     fn it_holds_what_a_search_tree_would() {
-        let mut dice = Dice::new(Draw::of(1));
+        let mut rng = Dice::new(Draw::of(1));
         let (mut map, mut tree) = (NodeMap::default(), BTreeMap::new());
         for round in 0..20_000 {
-            let kind = dice.one_of(&[NodeKind::Server, NodeKind::Node, NodeKind::Client, NodeKind::Service]);
-            let number = dice.one_of(&[0, 1, 2, 3, 4, 5, 9, 1_000_000, u32::MAX]);
+            let kind = rng.one_of(&[NodeKind::Server, NodeKind::Node, NodeKind::Client, NodeKind::Service]);
+            let number = rng.one_of(&[0, 1, 2, 3, 4, 5, 9, 1_000_000, u32::MAX]);
             let name = NodeName { kind, number };
-            match dice.below(4) {
+            match rng.below(4) {
                 0 => {
                     map.insert(name, round);
                     tree.insert(name, round);

@@ -24,7 +24,7 @@ impl fmt::Display for Offset {
     }
 }
 
-/// The reason why a text is no offset.
+/// The reason why a string is no offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAnOffset {
     /// The text does not begin with a sign.

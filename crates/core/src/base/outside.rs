@@ -19,7 +19,7 @@ pub struct OutsideService {
     pub host_port: u16,
 }
 
-/// The reason why a text names no outside service.
+/// The reason why a string names no outside service.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OutsideServiceError {
     /// The text does not have the form of a service.

@@ -53,7 +53,7 @@ impl fmt::Display for Shard {
     }
 }
 
-/// The error of a text that names no shard.
+/// The error of a string that names no shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected a shard I/N with I from 1 to N, such as 2/3")]
 pub struct ShardError;

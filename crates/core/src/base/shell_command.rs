@@ -87,7 +87,7 @@ impl Display for ShellCommand {
     }
 }
 
-/// Quotes a text so that a shell reads it as one word. For whole commands use [`ShellCommand`].
+/// Quotes a string so that a shell reads it as one word. For whole commands use [`ShellCommand`].
 pub fn shell_word(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref();
     let Some(text) = word.to_str().filter(|text| text.chars().all(is_printable)) else { return escaped(word) };

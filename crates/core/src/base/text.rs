@@ -53,18 +53,18 @@ pub fn whole_number<T: FromStr>(
     }
 }
 
-/// Returns the first characters of a text, with `…` if there are more.
+/// Returns the first characters of a string, with `…` if there are more.
 #[must_use]
-pub fn beginning(text: &str, letters: usize) -> String {
-    text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+pub fn beginning(text: &str, chars: usize) -> String {
+    text.char_indices().nth(chars).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
-/// Returns whether terminals and browsers show a character as it is. Control characters, blanks other than the space,
+/// Returns whether terminals and browsers show a character as it is. Control characters, whitespace other than the space,
 /// characters without a width or that change the direction of text, and those that XML forbids must be escaped.
 #[must_use]
-pub fn is_printable(letter: char) -> bool {
-    let is_unseen = matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
-    !letter.is_control() && !is_unseen && (letter == ' ' || !letter.is_whitespace())
+pub fn is_printable(c: char) -> bool {
+    let is_unseen = matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
+    !c.is_control() && !is_unseen && (c == ' ' || !c.is_whitespace())
 }
 
 /// Returns the items, separated by commas. Frozen texts depend on this form.

@@ -80,7 +80,7 @@ impl fmt::Display for Span {
     }
 }
 
-/// The reason why a text is no duration.
+/// The reason why a string is no duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotASpan {
     /// The text is not a number followed by a unit.
@@ -98,7 +98,7 @@ impl FromStr for Span {
     type Err = NotASpan;
 
     fn from_str(text: &str) -> Result<Self, NotASpan> {
-        let unit_at = text.find(|letter: char| letter.is_ascii_alphabetic()).ok_or(NotASpan::Shape)?;
+        let unit_at = text.find(|c: char| c.is_ascii_alphabetic()).ok_or(NotASpan::Shape)?;
         let (number, unit) = text.split_at(unit_at);
         let unit_us: u64 = match unit {
             "us" => 1,
@@ -108,7 +108,7 @@ impl FromStr for Span {
             _ => return Err(NotASpan::Shape),
         };
         let (whole, fraction) = match number.split_once('.') {
-            // "5.s" has a point without digits. Such a text is refused, unlike "5s", which also has no fraction.
+            // "5.s" has a point without digits. Such a string is refused, unlike "5s", which also has no fraction.
             Some((_, "")) => return Err(NotASpan::Shape),
             Some((whole, fraction)) => (whole, fraction),
             None => (number, ""),

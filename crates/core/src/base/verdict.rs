@@ -1,6 +1,6 @@
 //! The verdicts with which a run can end, and the exit code of each.
 //!
-//! Three kinds of failure are kept apart: a *mistake* in the script or its use, a failure of the *environment*, and a
+//! Three kinds of failure are kept apart: an *error* in the script or its use, a failure of the *environment*, and a
 //! *finding*. A bug of splitbrain itself panics.
 
 use std::io;
@@ -24,7 +24,7 @@ pub enum Verdict {
     Environment,
     /// A signal ended the run: SIGINT, SIGTERM or SIGHUP.
     Interrupted,
-    /// The script or the command line has a mistake, and nothing was started.
+    /// The script or the command line has an error, and nothing was started.
     Mistake,
 }
 

@@ -12,7 +12,7 @@ const HANGING: usize = 2;
 /// The widest code or optional part that is kept on one line.
 const SHORT_GROUP: usize = 40;
 
-/// Breaks each line of a text. The rest of a line is indented below it, and the rest of a row of a table stays in the
+/// Breaks each line of a string. The rest of a line is indented below it, and the rest of a row of a table stays in the
 /// last column.
 #[must_use]
 pub fn wrapped(text: &str, width: usize) -> String {
@@ -57,7 +57,7 @@ fn indentation(line: &str, width: usize) -> usize {
     columns.filter(|column| *column <= width / 2).last().unwrap_or((own + HANGING).min(width / 2))
 }
 
-/// Splits a line at the places where it may be broken. Each piece begins with the blanks before it.
+/// Splits a line at the places where it may be broken. Each piece begins with the spaces before it.
 fn pieces(line: &str, room: usize) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut rest = line.trim_end_matches(' ');
@@ -65,7 +65,7 @@ fn pieces(line: &str, room: usize) -> Vec<&str> {
         let text = rest.trim_start_matches(' ');
         let group = group_length(text).filter(|length| display_width(&text[..*length]) <= SHORT_GROUP.min(room));
         let group = group.unwrap_or(0);
-        let length = text[group..].find(' ').map_or(text.len(), |blank| group + blank);
+        let length = text[group..].find(' ').map_or(text.len(), |space| group + space);
         let (piece, behind) = rest.split_at(rest.len() - text.len() + length);
         if display_width(&text[..length]) > room {
             pieces.extend(piece.split_inclusive('|'));
@@ -77,7 +77,7 @@ fn pieces(line: &str, room: usize) -> Vec<&str> {
     pieces
 }
 
-/// Returns the length of the code or the optional part with which a text begins.
+/// Returns the length of the code or the optional part with which a string begins.
 fn group_length(text: &str) -> Option<usize> {
     let (inner, end) = text.strip_prefix('`').zip(Some('`')).or_else(|| text.strip_prefix('[').zip(Some(']')))?;
     inner.find(end).map(|length| length + 2)

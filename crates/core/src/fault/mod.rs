@@ -55,7 +55,7 @@ pub enum LinkFault {
     Delay(Delay),
 }
 
-/// The chance of a fault that applies to every message, in millionths.
+/// The probability of a fault that applies to every message, in millionths.
 pub const CERTAIN: u64 = 1_000_000;
 
 impl LinkFault {
@@ -67,7 +67,7 @@ impl LinkFault {
         }
     }
 
-    /// Returns whether the fault has a chance or a rate of 0, and so lifts faults of its kind.
+    /// Returns whether the fault has a probability or a rate of 0, and so clears faults of its kind.
     pub fn is_nothing(self) -> bool {
         self.chance() == 0 || self == Self::Rate(0)
     }
@@ -89,7 +89,7 @@ impl LinkFault {
     }
 }
 
-/// The command that cut a link. A link with cuts in both layers is open again when both are lifted.
+/// The command that cut a link. A link with cuts in both layers is open again when both are cleared.
 ///
 /// There are two layers because `joinServer` mends the cuts between a server that comes back and other nodes. It must
 /// not put the server on the wrong side of a partition that is still in force.
@@ -158,8 +158,8 @@ pub fn packet_protocol(kind: &str) -> Option<&str> {
 /// A fault with the messages that it applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultRule {
-    /// The fault. A chance or a rate of 0 lifts faults of its kind that are in force. Together with
-    /// [`MessageFilter::next`], a chance of 0 instead exempts the next messages from them.
+    /// The fault. A probability or a rate of 0 clears faults of its kind that are in force. Together with
+    /// [`MessageFilter::next`], a probability of 0 instead exempts the next messages from them.
     pub fault: LinkFault,
     /// The messages that the fault applies to.
     pub filter: MessageFilter,
@@ -234,7 +234,7 @@ pub enum DiskFault {
     },
     /// All files are deleted.
     Wipe,
-    /// The disk faults in force are lifted.
+    /// The disk faults in force are cleared.
     Heal,
 }
 

@@ -42,7 +42,7 @@ impl fmt::Debug for Hash {
     }
 }
 
-/// The error for a text that is not a SHA-256 digest.
+/// The error for a string that is not a SHA-256 digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a hash must be 64 lowercase hexadecimal digits")]
 pub struct NotAHash;
@@ -52,7 +52,7 @@ impl FromStr for Hash {
 
     fn from_str(text: &str) -> Result<Self, NotAHash> {
         // `const_hex` would also accept capital letters and the prefix `0x`.
-        if text.len() != 64 || text.bytes().any(|letter| letter.is_ascii_uppercase()) {
+        if text.len() != 64 || text.bytes().any(|c| c.is_ascii_uppercase()) {
             return Err(NotAHash);
         }
         const_hex::decode_to_array(text).map(Self).map_err(|_| NotAHash)

@@ -77,8 +77,8 @@ impl Outputs {
         self.send(to, Payload::response(response));
     }
 
-    /// Answers one session of a client. By hand, a later session under the same client name does not receive the
-    /// answer.
+    /// Answers one session of a client. On standalone nodes, a later session under the same client name does not
+    /// receive the answer.
     pub fn respond_in(&mut self, session: u64, to: NodeName, response: Response) {
         self.send(to, Payload::answer(session, response));
     }

@@ -1,7 +1,7 @@
-//! A key or a value: a text, an integer, or any other literal of Python.
+//! A key or a value: a string, an integer, or any other literal of Python.
 //!
 //! A value is displayed as plain text. Blocks hash its [canonical text](Value::canonical): no two values share one, and
-//! the canonical text of ordinary letters is the text itself.
+//! the canonical text of ordinary characters is the text itself.
 //!
 //! Values are ordered: texts by their bytes, then integers of 64 bits by their size, then all others by the bytes of
 //! their Python repr. Two values are equal if they are of one kind and print alike. So `1` and `1.0` are two values,
@@ -24,7 +24,7 @@ use crate::store::literal::{Literal, LiteralError, LocatedLiteralError, read};
 /// written as a literal, and may be read in either form. In binary formats a value is an enum with a tag.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
-    /// A text, of any characters.
+    /// A string, of any characters.
     Text(Arc<str>),
     /// A whole number.
     Integer(i64),
@@ -33,7 +33,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Creates a text.
+    /// Creates a string.
     pub fn text(text: &str) -> Self {
         Self::Text(text.into())
     }
@@ -54,8 +54,8 @@ impl Value {
         Ok(literal.value())
     }
 
-    /// Returns the canonical text. A text of ASCII letters, digits and `_./:@+-` is its own. Other texts are JSON
-    /// strings, in which non-ASCII letters are not escaped. Any other value is `=` and its Python repr.
+    /// Returns the canonical text. A string of ASCII letters, digits and `_./:@+-` is its own. Other texts are JSON
+    /// strings, in which non-ASCII characters are not escaped. Any other value is `=` and its Python repr.
     pub fn canonical(&self) -> Canonical<'_> {
         Canonical(self)
     }
@@ -71,7 +71,7 @@ impl Value {
         }
     }
 
-    /// Returns the value as Python prints it within a list, where a text has quotes.
+    /// Returns the value as Python prints it within a list, where a string has quotes.
     pub fn repr(&self) -> Cow<'_, str> {
         match self {
             Self::Text(text) => Literal::Text(text.as_ref().to_owned()).to_string().into(),
@@ -176,8 +176,8 @@ const PLAIN: [bool; 256] = {
     plain
 };
 
-/// Returns whether a text is its own canonical text. This is a loop, because `all` takes more than twice as long for a
-/// long value in a build without optimization, such as that of `cargo run`.
+/// Returns whether a string is its own canonical text. This is a loop, because `all` takes more than twice as long for
+/// a long value in a build without optimization, such as that of `cargo run`.
 fn is_plain(text: &str) -> bool {
     for byte in text.as_bytes() {
         if !PLAIN[usize::from(*byte)] {

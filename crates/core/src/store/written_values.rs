@@ -1,4 +1,4 @@
-//! Remembers the values that were written to each key, to explain mistakes with values that print alike, such as `1`
+//! Remembers the values that were written to each key, to explain errors with values that print alike, such as `1`
 //! and `'1'`.
 //!
 //! Deliberately missing: the present state of a store, and the writes of others.

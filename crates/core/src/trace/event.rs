@@ -60,7 +60,7 @@ pub enum Event<'a> {
     /// The network treats a message otherwise than usual: it loses, holds or delays it, for example.
     Message(MessageName<'a>, MessageEvent),
     /// A message is sent or received outside the steps of nodes: by a client or service that the master is itself, or
-    /// by a program that runs by the wall clock.
+    /// by a program that runs in real time.
     Outside {
         /// The message.
         message: MessageName<'a>,
@@ -71,7 +71,7 @@ pub enum Event<'a> {
         /// The workload, if the message is a request of one.
         workload: Option<&'a WorkloadTag>,
     },
-    /// Something happens to a TCP connection between programs in virtual time. By the wall clock, neither packets nor
+    /// Something happens to a TCP connection between programs in virtual time. In real time, neither packets nor
     /// connections are in the trace: there are very many, and no two runs have the same.
     Connection(ConnectionName, ConnectionEvent),
     /// A partition comes into force.
@@ -271,7 +271,7 @@ pub enum NodeEvent<'a> {
         /// cut off their step.
         unsent: &'a [u64],
     },
-    /// The script gives the node's disk a fault, or lifts the faults that it has.
+    /// The script gives the node's disk a fault, or clears the faults that it has.
     DiskFault {
         /// The fault.
         fault: DiskFault,
@@ -339,7 +339,7 @@ pub enum NodeEvent<'a> {
         messages: &'a StepMessages,
         /// The line that the node received, with its line break. Empty if no observer wants lines.
         line: &'a [u8],
-        /// The lines that the node put out, with their line breaks. Empty if no observer wants lines.
+        /// The lines that the node emitted, with their line breaks. Empty if no observer wants lines.
         outputs: &'a [u8],
         /// What the step changed in the node.
         changes: &'a StateChange,
@@ -676,7 +676,7 @@ pub(super) trait FieldVisitor {
         self.text("from", from).text("to", to).text("type", kind).saved("message", number)
     }
 
-    /// Receives a text that only the hash has. The saved trace has it in another form.
+    /// Receives a string that only the hash has. The saved trace has it in another form.
     fn hashed(&mut self, _text: impl Display) -> &mut Self {
         self
     }

@@ -40,8 +40,8 @@ impl Observer for TraceHash {
     }
 }
 
-/// Hashes the fields of an event. The length of a text is hashed before it, so that no two sequences of fields hash the
-/// same bytes.
+/// Hashes the fields of an event. The length of a string is hashed before it, so that no two sequences of fields hash
+/// the same bytes.
 impl FieldVisitor for Xxh3 {
     fn kind(&mut self, number: u8, _name: &str) -> &mut Self {
         self.update(&[number]);

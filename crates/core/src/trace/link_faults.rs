@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::NodeName;
 
-/// The links on which a fault of one command has begun, or was lifted.
+/// The links on which a fault of one command has begun, or was cleared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultChange {
     /// The number of the command among those that order faults of links, from 1.

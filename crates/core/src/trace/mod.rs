@@ -1,8 +1,8 @@
 //! The trace of a run: one stream of events, and its observers.
 //!
 //! Standard output, transcript, saved trace, history, trace hash and statistics are all [`Observer`]s of this one stream.
-//! `event.rs` describes every event, and says how one is added. `recording.rs` writes the trace of a node by hand, and
-//! `migration.rs` converts what older releases saved.
+//! `event.rs` describes every event, and says how one is added. `recording.rs` writes the trace of a standalone node,
+//! and `migration.rs` converts what older releases saved.
 //!
 //! Deliberately missing: files and terminals. Observers write to [`Sink`]s, and do not know what these are.
 

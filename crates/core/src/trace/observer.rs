@@ -146,7 +146,7 @@ pub enum Measure<'a> {
 /// What a server in the master's memory does. Like a measure, it is in no trace.
 #[derive(Clone, Copy, Debug)]
 pub enum ServerActivity<'a> {
-    /// The server has taken a step. Its outputs have not been carried out yet.
+    /// The server has taken a step. Its outputs have not been executed yet.
     Stepped {
         /// Whether the step writes to the server's disk.
         writes: bool,

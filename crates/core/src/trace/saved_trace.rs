@@ -1,10 +1,10 @@
 //! Writes and reads the saved trace, `trace.jsonl`: a header, then one JSON object for each event, in order.
 //!
-//! `docs/record.md` describes the format. The lines that nodes received and put out are copied into it unchanged, which
+//! `docs/record.md` describes the format. The lines that nodes received and emitted are copied into it unchanged, which
 //! is fast: they are JSON without line breaks already. [`SavedTrace::next_event`] skips all events except those of
 //! nodes, because a replay needs no others.
 //!
-//! A recording is the trace of one node by hand (`recording.rs`), and is read here as well.
+//! A recording is the trace of one standalone node (`recording.rs`), and is read here as well.
 
 use std::io::{self, BufRead, Read as _};
 
@@ -159,7 +159,7 @@ pub struct SavedTrace<R> {
     line: usize,
     text: String,
     ending: Ending,
-    /// The node by hand, if the trace is a recording.
+    /// The standalone node, if the trace is a recording.
     recorded: Option<NodeName>,
     /// Converts each line, if the recording has format 1.
     migration: Option<Migration>,
@@ -207,20 +207,20 @@ pub enum SavedNodeEvent<'a> {
     },
     /// The node that was just started got stalls.
     ThreadsPlanned(ThreadPlan),
-    /// The machine of a node by hand was started.
+    /// The machine of a standalone node was started.
     StartedByHand(Box<MachineStart>),
     /// The node took a step.
     Step {
         /// The line that the node received, without its line break.
         line: &'a str,
-        /// The lines that the node put out, without their line breaks. A node by hand has none until it flushes.
+        /// The lines that the node emitted, without their line breaks. A standalone node has none until it flushes.
         outputs: Vec<&'a str>,
     },
-    /// A node by hand has flushed, and put out these lines. `None` if they follow one by one.
+    /// A standalone node has flushed, and emitted these lines. `None` if they follow one by one.
     Flushed(Option<Vec<&'a str>>),
-    /// The next line that a node by hand put out at its last flush.
+    /// The next line that a standalone node emitted at its last flush.
     Output(&'a str),
-    /// The machine of a node by hand has refused its last input, for this reason.
+    /// The machine of a standalone node has refused its last input, for this reason.
     InputRefused(String),
     /// The node died.
     Died {
@@ -308,7 +308,7 @@ impl<R: BufRead> SavedTrace<R> {
         Ok(Self { recorded: Some(node), ..trace })
     }
 
-    /// Returns the node by hand, if the trace is a recording.
+    /// Returns the standalone node, if the trace is a recording.
     #[must_use]
     pub fn recorded(&self) -> Option<NodeName> {
         self.recorded

@@ -248,5 +248,5 @@ pub fn identifier_of(frozen: &str) -> String {
     let words = first.split([':', ';']).next().unwrap_or(first);
     let problem = if first.ends_with(':') { lines.next().and_then(|line| line.split(':').next()) } else { None };
     let words = std::iter::once(words).chain(problem.map(str::trim)).collect::<Vec<_>>().join(": ");
-    words.chars().filter(|letter| !letter.is_ascii_digit()).collect()
+    words.chars().filter(|c| !c.is_ascii_digit()).collect()
 }

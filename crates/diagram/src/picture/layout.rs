@@ -14,7 +14,7 @@ pub const ROW: usize = 32;
 /// The height of a line of text.
 pub const TEXT_LINE: usize = 16;
 
-/// A text, with its class in `picture.css`.
+/// A string, with its class in `picture.css`.
 type Label = (String, &'static str);
 /// An event and its node; no node for a line of the script, which goes across all columns.
 type Place = (TimePoint, Option<NodeName>);

@@ -60,9 +60,9 @@ fn scan(record: &Path, mut visit: impl FnMut(&Position, &Head<'_>) -> ControlFlo
         let Ok(head) = serde_json::from_str::<Head<'_>>(line) else { continue };
         (position.event, position.at) = (head.event, head.at);
         if let ("command", Some(line), Some(text)) = (head.kind, head.script_line, &head.text) {
-            let mut letters = text.chars();
-            let mut text = escaped(&letters.by_ref().take(COMMAND_WIDTH).collect::<String>());
-            text.extend(letters.next().map(|_| '…'));
+            let mut chars = text.chars();
+            let mut text = escaped(&chars.by_ref().take(COMMAND_WIDTH).collect::<String>());
+            text.extend(chars.next().map(|_| '…'));
             position.command = Some(ScriptCommand { line, text, has_ended: false });
         }
         if visit(&position, &head).is_break() {

@@ -1,10 +1,10 @@
 //! Compares golden files with holes. Holes are for values that differ from run to run of a user's program.
 //!
-//! Only a golden file with `# with holes` among its first lines has holes. In such a file
+//! Only a golden file with `# with holes` among its first lines has wildcards. In such a file
 //!
 //! - a line that begins with `#` is a comment, or one of the two marks below;
-//! - a field (text between blanks) is a hole if it is `*` or `{name}`, or ends with one of these after its last `:` or
-//!   `=`: `id:*`, `leader={leader}`. `*` matches any text without a blank. `{name}` also matches any text where it
+//! - a field (text between spaces) is a wildcard if it is `*` or `{name}`, or ends with one of these after its last `:`
+//!   or `=`: `id:*`, `leader={leader}`. `*` matches any text without a space. `{name}` also matches any text where it
 //!   first occurs in the file, and later only the text that it matched there;
 //! - the lines between `# unordered` and `# end` match in any order;
 //! - `\*`, `\{name}` and, at the beginning of a line, `\#` are the texts `*`, `{name}` and `#`.
@@ -13,8 +13,8 @@
 //! unordered block, names get their values from the first order in which all lines match, and later lines do not change
 //! that. If an unordered block and a later line share a name, put a line with that name before the block.
 //!
-//! Deliberately missing: names that are shared by several files, holes within a word, and regular expressions. Fields
-//! are split in the same way in the golden and in the run, so that a reader sees where a hole ends.
+//! Deliberately missing: names that are shared by several files, wildcards within a word, and regular expressions.
+//! Fields are split in the same way in the golden and in the run, so that a reader sees where a wildcard ends.
 
 mod pattern;
 mod placement;

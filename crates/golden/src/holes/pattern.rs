@@ -12,23 +12,23 @@ pub struct HoleFault {
     pub what: String,
 }
 
-/// The characters after which a field may end with a hole.
+/// The characters after which a field may end with a wildcard.
 const SEPARATORS: [char; 2] = [':', '='];
 const SPACES: [char; 2] = [' ', '\t'];
-/// The character that makes plain text of the hole or `#` after it.
+/// The character that makes plain text of the wildcard or `#` after it.
 const ESCAPE: char = '\\';
 
 /// A line of a golden file with holes. It matches lines of a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Pattern(Vec<Piece>);
 
-/// A part of a pattern. A hole is always the end of a field.
+/// A part of a pattern. A wildcard is always the end of a field.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Piece {
     Text(String),
-    /// A hole for any text without a blank.
+    /// A wildcard for any text without a space.
     Any,
-    /// A hole for the value of this name, which has no blank.
+    /// A wildcard for the value of this name, which has no space.
     Named(String),
 }
 
@@ -58,7 +58,7 @@ impl Pattern {
                 continue;
             }
             let (field, behind) = rest.split_at(rest.find(SPACES).unwrap_or(rest.len()));
-            // A hole must match at least one character.
+            // A wildcard must match at least one character.
             if field.is_empty() {
                 return None;
             }
@@ -91,7 +91,7 @@ impl Pattern {
         Some(names)
     }
 
-    /// Returns the only text that matches, if the pattern has no hole.
+    /// Returns the only text that matches, if the pattern has no wildcard.
     pub(super) fn text(&self) -> Option<&str> {
         match self.0.as_slice() {
             [] => Some(""),
@@ -112,7 +112,7 @@ impl Pattern {
         self.names().next().is_some()
     }
 
-    /// Returns whether a hole of the pattern matches any text.
+    /// Returns whether a wildcard of the pattern matches any text.
     pub(super) fn has_any(&self) -> bool {
         self.0.contains(&Piece::Any)
     }
@@ -137,12 +137,12 @@ fn without_hash_escape(line: &str) -> &str {
     if is_hash { line.strip_prefix(ESCAPE).unwrap_or(line) } else { line }
 }
 
-/// Returns the fields of a line and the blanks between them, in order.
+/// Returns the fields of a line and the spaces between them, in order.
 fn parts(line: &str) -> impl Iterator<Item = &str> {
     let mut rest = line;
     std::iter::from_fn(move || {
         let is_blank = SPACES.contains(&rest.chars().next()?);
-        let end = rest.find(|letter| SPACES.contains(&letter) != is_blank).unwrap_or(rest.len());
+        let end = rest.find(|c| SPACES.contains(&c) != is_blank).unwrap_or(rest.len());
         let (part, behind) = rest.split_at(end);
         rest = behind;
         Some(part)
@@ -153,13 +153,13 @@ fn parts(line: &str) -> impl Iterator<Item = &str> {
 #[derive(Debug, PartialEq, Eq)]
 enum Field<'a> {
     Text(String),
-    /// The text before a hole, and the hole.
+    /// The text before a wildcard, and the wildcard.
     Hole(&'a str, Piece),
 }
 
 fn read_field(field: &str) -> Result<Field<'_>, String> {
     let (before, behind) = field.split_at(field.rfind(SEPARATORS).map_or(0, |at| at + 1));
-    // The whole field may be a hole, even if it contains a separator. Otherwise its end may be one.
+    // The whole field may be a wildcard, even if it contains a separator. Otherwise its end may be one.
     for (before, text) in [("", field), (before, behind)] {
         if let Some(hole) = read_hole(text)? {
             return Ok(Field::Hole(before, hole));
@@ -176,8 +176,8 @@ fn read_hole(text: &str) -> Result<Option<Piece>, String> {
         return Ok(Some(Piece::Any));
     }
     let Some(name) = text.strip_prefix('{').and_then(|text| text.strip_suffix('}')) else { return Ok(None) };
-    let is_name = name.starts_with(|letter: char| letter.is_ascii_lowercase())
-        && name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_');
+    let is_name = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
     if is_name {
         Ok(Some(Piece::Named(name.to_owned())))
     } else {
@@ -188,7 +188,7 @@ fn read_hole(text: &str) -> Result<Option<Piece>, String> {
     }
 }
 
-/// Returns whether the text is a hole after one or more escapes.
+/// Returns whether the text is a wildcard after one or more escapes.
 fn is_escaped(text: &str) -> bool {
     let bare = text.trim_start_matches(ESCAPE);
     bare.len() < text.len() && (bare == "*" || bare.starts_with('{') && bare.ends_with('}'))

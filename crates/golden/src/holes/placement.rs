@@ -63,7 +63,7 @@ pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLin
     let steps = align(&expected, &lines);
     let mut placer =
         LinePlacer { template: &template, found: &found, bindings: Bindings::default(), next: 0, placed: Vec::new() };
-    // New lines of the run must not get before the header, which says that the file has holes.
+    // New lines of the run must not get before the header, which says that the file has wildcards.
     let first_lines = Header::of(golden).text.lines().count().max(1);
     placer.place_comments(template.raw.len().min(first_lines));
     let mut rest = steps.as_slice();

@@ -40,7 +40,7 @@ impl<'a> Template<'a> {
     /// Parses a golden file.
     ///
     /// # Errors
-    /// If a hole has an invalid name, or blocks are nested or unclosed.
+    /// If a wildcard has an invalid name, or blocks are nested or unclosed.
     pub(super) fn read(golden: &'a str) -> Result<Self, HoleFault> {
         let mut template = Self { raw: golden.lines().collect(), slots: Vec::new(), blocks: Vec::new() };
         let mut open: Option<(usize, usize)> = None;

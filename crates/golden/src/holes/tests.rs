@@ -214,7 +214,7 @@ proptest::proptest! {
     }
 }
 
-/// New lines of the run are inserted after the header, which says that the golden file has holes.
+/// New lines of the run are inserted after the header, which says that the golden file has wildcards.
 #[test]
 fn a_new_first_line_comes_behind_the_header() {
     let golden = "# with holes\n# a remark\n* put c1 x 1\n";

@@ -1,8 +1,8 @@
 //! Matches an unordered block of a golden with lines of a run.
 //!
-//! Lines without holes are counted by text. Lines with names need a search with backtracking, because a name that one
-//! line binds must fit the others. The rest needs a maximum bipartite matching: `* a` must leave `1 a` to `1 *` if it
-//! can have `2 a`. The work is bounded, and a golden file that exceeds the bound is refused.
+//! Lines without wildcards are counted by text. Lines with names need a search with backtracking, because a name that
+//! one line binds must fit the others. The rest needs a maximum bipartite matching: `* a` must leave `1 a` to `1 *` if
+//! it can have `2 a`. The work is bounded, and a golden file that exceeds the bound is refused.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,7 +14,7 @@ use crate::holes::template::{Template, TemplateLine, UnorderedBlock};
 /// The shapes of the lines of a block.
 #[derive(Debug)]
 pub(super) struct Shapes<'a> {
-    /// The texts of lines without holes.
+    /// The texts of lines without wildcards.
     closed: BTreeSet<&'a str>,
     /// The patterns of lines with holes.
     open: BTreeSet<&'a Pattern>,
@@ -80,7 +80,7 @@ pub(super) fn match_block<'a>(
     }
     let (mut open, mut missing) = (Vec::new(), BTreeSet::new());
     for slot in slots {
-        // A line without holes matches only its own text, so taking that text cannot prevent a better match.
+        // A line without wildcards matches only its own text, so taking that text cannot prevent a better match.
         match slot.pattern.text().map(|text| take(&mut left, text)) {
             Some(true) => {}
             Some(false) => drop(missing.insert(slot.line)),
@@ -100,7 +100,7 @@ pub(super) fn match_block<'a>(
     Ok(Unmatched { missing, extra })
 }
 
-/// Takes one from the count of a text. Returns whether there was one.
+/// Takes one from the count of a string. Returns whether there was one.
 fn take(counts: &mut BTreeMap<&str, usize>, text: &str) -> bool {
     counts.get_mut(text).filter(|count| **count > 0).map(|count| *count -= 1).is_some()
 }
@@ -119,7 +119,7 @@ struct Search<'a> {
     /// The texts that fit each kind, if names may have any value.
     fits: Vec<Vec<usize>>,
     bindings: &'a mut Bindings,
-    /// How many more times a text may be tried for a line with names.
+    /// How many more times a string may be tried for a line with names.
     tries: usize,
     /// How many more steps matchings may take.
     steps_left: usize,
@@ -143,7 +143,7 @@ impl<'a> Search<'a> {
         Self { slots, named, texts, unmatched, fits, bindings, tries: UNORDERED_TRIES, steps_left: UNORDERED_LOOKS }
     }
 
-    /// Returns whether each line can have a text, with no text left over. Only then are names bound.
+    /// Returns whether each line can have a string, with no text left over. Only then are names bound.
     fn match_all(&mut self) -> Result<bool, TooManyWays> {
         if self.slots.len() != self.unmatched.iter().sum::<usize>() {
             return Ok(false);
@@ -188,7 +188,7 @@ impl<'a> Search<'a> {
         self.unmatched.iter().zip(&matching.holders).map(|(unmatched, holders)| unmatched - holders.len()).collect()
     }
 
-    /// Returns whether each line from the index `first` on can have a text, if names may have any value.
+    /// Returns whether each line from the index `first` on can have a string, if names may have any value.
     fn shapes_match(&mut self, first: usize) -> Result<bool, TooManyWays> {
         let mut matching = Matching::new(&self.fits, &self.unmatched, &mut self.steps_left);
         self.slots[first..].iter().try_fold(true, |all, (_, kind)| Ok(all && matching.add(*kind)?))
@@ -230,7 +230,7 @@ impl<'a> Matching<'a> {
         Self { fits, unmatched, steps_left, holders, full, dead: BTreeSet::new() }
     }
 
-    /// Finds a text for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
+    /// Finds a string for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
     /// is one.
     fn add(&mut self, start: usize) -> Result<bool, TooManyWays> {
         // For each kind that was reached: the kind that wants its text, and where it is among the holders.

@@ -5,7 +5,7 @@
 //! 3. Only `index.html` and `failure-NN-NAME.html` are replaced or removed, and only if splitbrain has written them.
 //!
 //! Deliberately missing: wall times, and the command that shows a kept record. Both are different in each run, and a
-//! record does not travel with the folder.
+//! record does not travel with the directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -55,7 +55,7 @@ impl HtmlReporter {
     /// Creates a report that is written into `folder`, which is made if it is absent.
     ///
     /// # Errors
-    /// A file of the user's has the name of a page, or the folder cannot be written.
+    /// A file of the user's has the name of a page, or the directory cannot be written.
     pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ReportError> {
         Ok(Self {
             folder: PageFolder::open(folder)?,
@@ -214,7 +214,7 @@ fn list(items: &[String]) -> String {
     format!("<ul>\n{}</ul>\n", items.concat())
 }
 
-/// The folder of a report, with the room that is left for pages of runs.
+/// The directory of a report, with the room that is left for pages of runs.
 struct PageFolder {
     path: PathBuf,
     /// The files of an earlier report.
@@ -234,7 +234,7 @@ impl PageFolder {
         let mut stale = entries(&path)?;
         stale.retain(|file| has_name_of_page(file));
         stale.sort();
-        // The runner makes neither links nor folders, so these are the user's too.
+        // The runner makes neither links nor directories, so these are the user's too.
         let is_own = |file: &Path| file.is_file() && !file.is_symlink() && may_be_replaced(file, PAGE_MARK);
         if let Some(foreign) = stale.iter().find(|file| !is_own(file)) {
             return Err(ReportError::ForeignFile { option: "--html", path: foreign.clone() });
@@ -270,7 +270,7 @@ impl PageFolder {
 
 /// Returns `failure-01-gossip-heal.html`: a name that needs no escape in a link, and that stores of artefacts accept.
 fn page_name(number: usize, case: &Case) -> String {
-    let words = case.name.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let words = case.name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let mut name = words.collect::<Vec<_>>().join("-");
     name.truncate(NAME_LENGTH);
     format!("{PAGE_PREFIX}{number:02}-{name}.html")

@@ -92,7 +92,7 @@ impl HumanReporter {
         ))
     }
 
-    /// Returns a text with `margin` before each of its lines. Paths are not divided.
+    /// Returns a string with `margin` before each of its lines. Paths are not divided.
     fn wrapped(&self, margin: &str, text: &str) -> String {
         let line = format!("{margin}{text}");
         if display_width(&line) <= self.width {

@@ -26,7 +26,7 @@ pub struct JunitReporter {
 }
 
 impl JunitReporter {
-    /// Creates a report that is written to `path` at the end of the suite. An absent folder is made, and an earlier
+    /// Creates a report that is written to `path` at the end of the suite. An absent directory is made, and an earlier
     /// report is replaced. `name` is the name of the suite.
     ///
     /// # Errors

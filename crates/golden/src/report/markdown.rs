@@ -70,7 +70,7 @@ impl MarkdownReporter {
             fits
         };
         let left_out = self.left_out + self.sections.iter().filter(|section| !add(section)).count();
-        // The totals count unreferenced goldens, so a list that does not fit needs no remark.
+        // The totals count unreferenced golden files, so a list that does not fit needs no remark.
         for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
@@ -137,18 +137,18 @@ fn section(outcome: &CaseOutcome) -> String {
     text + "\n</details>\n"
 }
 
-/// Returns a text as a code span on one line.
+/// Returns a string as a code span on one line.
 fn code(text: &str) -> String {
     let ticks = "`".repeat(longest_backticks(text) + 1);
-    // Markdown removes one blank at each end. The blanks keep a backtick of the text apart from the delimiter.
-    let blank = if ticks.len() > 1 { " " } else { "" };
-    format!("{ticks}{blank}{}{blank}{ticks}", escaped(text))
+    // Markdown removes one space at each end. The spaces keep a backtick of the text apart from the delimiter.
+    let space = if ticks.len() > 1 { " " } else { "" };
+    format!("{ticks}{space}{}{space}{ticks}", escaped(text))
 }
 
 /// Returns lines as a fenced block, after an empty line.
 fn fenced(language: &str, lines: &[String]) -> String {
     const SHORTEST_FENCE: usize = 3;
-    // An empty line of a diff is a blank, which is its mark and not a blank at the end of the line.
+    // An empty line of a diff is a space, which is its mark and not a space at the end of the line.
     let shown = |line: &String| if line == " " { " \n".to_owned() } else { escaped(line) + "\n" };
     let text: String = lines.iter().map(shown).collect();
     let fence = "`".repeat(SHORTEST_FENCE.max(longest_backticks(&text) + 1));
@@ -156,7 +156,7 @@ fn fenced(language: &str, lines: &[String]) -> String {
 }
 
 fn longest_backticks(text: &str) -> usize {
-    text.split(|letter| letter != '`').map(str::len).max().unwrap_or(0)
+    text.split(|c| c != '`').map(str::len).max().unwrap_or(0)
 }
 
 #[cfg(test)]

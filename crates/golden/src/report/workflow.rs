@@ -113,12 +113,12 @@ impl Reporter for WorkflowReporter {
     }
 }
 
-/// The folder that was checked out. Paths in annotations are relative to it.
+/// The directory that was checked out. Paths in annotations are relative to it.
 #[derive(Clone, Debug, Default)]
 struct Checkout(Option<PathBuf>);
 
 impl Checkout {
-    /// Finds the nearest folder above the current one that contains `.git`, or else takes the workspace that GitHub
+    /// Finds the nearest directory above the current one that contains `.git`, or else takes the workspace that GitHub
     /// names.
     fn find() -> Self {
         let here = std::env::current_dir().unwrap_or_default();
@@ -148,8 +148,8 @@ fn shortened(mut text: String, room: usize) -> String {
         return text;
     }
     let mut length = CUT.encode_utf16().count();
-    let end = text.char_indices().find(|(_, letter)| {
-        length += letter.len_utf16();
+    let end = text.char_indices().find(|(_, c)| {
+        length += c.len_utf16();
         length > room
     });
     text.truncate(end.map_or(0, |(end, _)| end));

@@ -32,7 +32,7 @@ fn cell(text: &str) -> String {
     if text.contains([',', ';', '"']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
 }
 
-/// Puts an apostrophe before a text that a spreadsheet would evaluate.
+/// Puts an apostrophe before a string that a spreadsheet would evaluate.
 fn without_formula(text: &str) -> String {
     let is_formula = text.trim_start_matches([' ', '"']).starts_with(FORMULA_SIGNS);
     if is_formula { format!("'{text}") } else { text.to_owned() }

@@ -1,6 +1,7 @@
 //! Writes `index.html` for the teacher: a table of submissions and scripts, and below it the reasons.
 //!
-//! The page has no script. A sign stands beside each colour. Links are relative, so the folder of results can be moved.
+//! The page has no script. A sign stands beside each colour. Links are relative, so the directory of results can be
+//! moved.
 
 use std::path::Path;
 

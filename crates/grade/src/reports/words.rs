@@ -8,7 +8,7 @@ use splitbrain_core::base::counted;
 
 use crate::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
 
-/// The name of the report in the folder of a submission.
+/// The name of the report in the directory of a submission.
 pub(super) const REPORT: &str = "report.txt";
 /// What stands in place of the points if the machine has failed.
 pub(super) const NO_GRADE: &str = "no grade";
@@ -16,7 +16,7 @@ pub(super) const NO_GRADE: &str = "no grade";
 pub(super) const NO_GRADE_ADVICE: &str =
     "A system error prevented grading; your program is not at fault. Ask for the submission to be graded again.";
 
-/// Runs of one script that did not pass, with one reason and one folder of evidence.
+/// Runs of one script that did not pass, with one reason and one directory of evidence.
 #[derive(PartialEq, Eq)]
 pub(super) struct FailedRuns<'a> {
     pub(super) seeds: Vec<u64>,

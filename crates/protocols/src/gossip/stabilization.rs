@@ -84,7 +84,7 @@ impl Stabilization {
         self.send_some(outputs);
     }
 
-    /// Sends as many pieces as one step may put out, and sets a timer for the rest.
+    /// Sends as many pieces as one step may emit, and sets a timer for the rest.
     pub fn send_some(&mut self, outputs: &mut Outputs) {
         let count = self.unsent.len().min(limits::PIECES_IN_A_STEP);
         for (recipient, payload) in self.unsent.drain(..count) {

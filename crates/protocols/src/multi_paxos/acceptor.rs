@@ -109,7 +109,7 @@ impl Acceptor {
     }
 
     /// Returns whether this log has `known` after its first `skip` blocks, and the first of `new` points to the last of
-    /// them. Blocks are compared by all their fields: a hash covers neither the request nor where a text ends, so two
+    /// them. Blocks are compared by all their fields: a hash covers neither the request nor where a string ends, so two
     /// different blocks may share one.
     fn is_linked(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
         let last = self.log.hash_at(skip + known.len() as u64);
@@ -128,7 +128,7 @@ impl Acceptor {
         let mut staged = self.staged.take().filter(is_its).unwrap_or(StagedLog { ballot, base, blocks: Vec::new() });
         let next = base.saturating_add(staged.blocks.len() as u64);
         if skip == base {
-            // The leader begins anew with the first piece.
+            // The leader begins again with the first piece.
             staged.blocks.clear();
         } else if skip != next {
             // The piece has arrived twice, or the one before it is missing.

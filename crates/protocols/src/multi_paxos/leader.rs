@@ -156,7 +156,8 @@ impl PaxosLeader {
         follower.progress.acknowledged = follower.accepted().max(accepted.length);
         (follower.base, follower.is_decide_due) = (None, false);
         if self.revision > Revision::First {
-            // The follower has more than it seems to have been sent if the leader began anew while a piece was in transit.
+            // The follower has more than it seems to have been sent if the leader began again while a piece was in
+            // transit.
             follower.progress.sent = follower.progress.sent.max(accepted.length);
         }
         if follower.progress.sent < self.flushed && follower.progress.is_up_to_date() {

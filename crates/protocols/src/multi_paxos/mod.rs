@@ -12,7 +12,7 @@
 //!    [pulled](messages::PaxosPull).
 //! 2. *AcceptSync* is an `accept` with a `base`, after which a follower takes over the leader's log. *AcceptDecide* is
 //!    an `accept` without one. A server that is *quorum-connected* is a `Candidate`.
-//! 3. A server whose disk was lost is a *learner* for good: it may have forgotten a promise, so it never again
+//! 3. A server whose disk was lost is a *learner* permanently: it may have forgotten a promise, so it never again
 //!    promises, accepts, counts for a majority or leads. It copies decided blocks.
 //! 4. Only `accept` leaves before its sender's disk has synced: it contains blocks, and a ballot that others have
 //!    already promised.

@@ -1,4 +1,4 @@
-//! Runs a machine on the node protocol: reads one line for each step, and writes the lines that the step puts out.
+//! Runs a machine on the node protocol: reads one line for each step, and writes the lines that the step emits.
 //! Nodes that `master` starts run [`serve`] on their standard input and output.
 
 use std::fs::File;
@@ -147,7 +147,7 @@ impl LineNode {
         Ok(&self.output.lines)
     }
 
-    /// Carries out one line: starts the node, takes a step, or answers an inspection. `line` is the whole line, for
+    /// Executes one line: starts the node, takes a step, or answers an inspection. `line` is the whole line, for
     /// errors.
     fn take(&mut self, line: &[u8], down: &LineToNode<'_>) -> Result<(), NodeError> {
         let malformed = |reason: String| NodeError::malformed(line, reason);

@@ -21,7 +21,7 @@ pub fn client(consistency: Consistency) -> Program {
     Program { name: "client", machine }
 }
 
-/// Returns a client session for servers by hand. Its number must be greater than those of the client's earlier
+/// Returns a client session for standalone servers. Its number must be greater than those of the client's earlier
 /// sessions.
 #[must_use]
 pub fn client_in_session(consistency: Consistency, session: u64) -> Program {

@@ -45,11 +45,11 @@ impl Storage {
 /// The name of the cluster if none is given.
 pub const DEFAULT_CLUSTER: &str = "main";
 
-/// Returns a server's storage in `folder`. The folder is created if it does not exist, and is locked until the storage
-/// is dropped.
+/// Returns a server's storage in `folder`. The directory is created if it does not exist, and is locked until the
+/// storage is dropped.
 ///
 /// # Errors
-/// Another node has locked the folder, or the folder cannot be created or written.
+/// Another node has locked the directory, or the directory cannot be created or written.
 pub fn storage_in(folder: &Path, cluster: &str) -> io::Result<Storage> {
     let file = FileName::log();
     let locked = LockedFolder::open(folder).map_err(io::Error::other)?;
@@ -58,7 +58,7 @@ pub fn storage_in(folder: &Path, cluster: &str) -> io::Result<Storage> {
     Ok(Storage { medium: Box::new(medium), cluster: cluster.to_owned(), place })
 }
 
-/// Returns a server's storage in the folder that the master has given it. Errors name the log file without its path:
+/// Returns a server's storage in the directory that the master has given it. Errors name the log file without its path:
 /// the master repeats them in output that must be the same on every machine.
 ///
 /// # Errors
@@ -67,8 +67,8 @@ pub fn storage_of_host(folder: &Path) -> io::Result<Storage> {
     Ok(Storage { place: FileName::log().to_string(), ..storage_in(folder, DEFAULT_CLUSTER)? })
 }
 
-/// Returns a server's storage in the folder that the environment variable [`DATA_FOLDER`] names, or none if it is not
-/// set. Errors name the log file without its path.
+/// Returns a server's storage in the directory that the environment variable [`DATA_FOLDER`] names, or none if it is
+/// not set. Errors name the log file without its path.
 ///
 /// # Errors
 /// See [`storage_in`].
@@ -98,9 +98,9 @@ pub enum ShellError {
 /// A machine that has started, with its log.
 pub struct Shell {
     machine: Box<dyn AnyMachine>,
-    /// Keeps the machine's records. Clients have no log, nor have servers without a folder.
+    /// Keeps the machine's records. Clients have no log, nor have servers without a directory.
     log: Option<Log>,
-    /// What the machine has put out since the last flush.
+    /// What the machine has emitted since the last flush.
     outputs: Outputs,
 }
 
@@ -151,7 +151,7 @@ impl Shell {
         }
     }
 
-    /// Gives one input to the machine, and appends what the machine puts out to `effects`.
+    /// Gives one input to the machine, and appends what the machine emits to `effects`.
     ///
     /// # Errors
     /// The machine refuses the input, or the log cannot be written. Then nothing is sent that depends on the lost

@@ -156,7 +156,7 @@ impl RaftLeader {
     }
 
     /// Handles a refusal: the follower lacks the entry before the ones that it was sent. Returns whether the leader
-    /// begins anew at an earlier entry.
+    /// begins again at an earlier entry.
     pub fn handle_append_refused(
         &mut self,
         from: NodeName,

@@ -12,7 +12,7 @@
 //!    differs, a leader therefore needs one step for each term, not for each entry.
 //! 3. A server that hears no leader [pulls](messages::RaftPull) committed entries from others. Any committed prefix is
 //!    a prefix of every later leader's log, so it does not matter which server sends it.
-//! 4. A server whose disk was lost is a *learner* for good: it may have forgotten a vote, so it never again votes,
+//! 4. A server whose disk was lost is a *learner* permanently: it may have forgotten a vote, so it never again votes,
 //!    counts for a majority or leads. It accepts the entries of a leader, and committed entries of others.
 //! 5. Only `append` leaves before its sender's disk has synced: it contains entries, and a term in which a majority has
 //!    already voted.

@@ -1,6 +1,6 @@
 //! Long pieces of a log that are in transit, so that none is sent again while it waits on a slow link.
 //!
-//! A long piece holds up everything behind it, heartbeats included. Its recipient then looks like one that has lost the
+//! A long piece holds up everything after it, heartbeats included. Its recipient then looks like one that has lost the
 //! piece, and every copy makes the wait longer. So a server drops its own messages that repeat a piece in transit, in
 //! whatever role, term or ballot it sends them. That is safe, because a network may lose any message.
 //!
@@ -190,7 +190,7 @@ mod tests {
     use Receipt::{Answer, AnswerTo, Holds, Pull, Question};
     use Step::{Dropped, Hear, Refused, Sent};
 
-    /// Carries out steps, each at its time in milliseconds, after the first ten entries were sent at the time 1000.
+    /// Executes steps, each at its time in milliseconds, after the first ten entries were sent at the time 1000.
     fn check(steps: &[(u64, Step)]) {
         let (revision, round_trip) = (Revision::Latest, Span::milliseconds(100));
         let mut transit = TransitTable { revision, round_trip, now: Time(0), recipients: NodeMap::default() };

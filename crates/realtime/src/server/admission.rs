@@ -48,7 +48,7 @@ impl RunningServer {
             let status = self.status();
             self.peers.tell(other.node, &Frame::Status(status));
         }
-        // The other end detects a silent connection only after a first sign of life. So the first one is sent at once.
+        // The other end detects a silent connection only after a first keepalive. So the first one is sent at once.
         self.give_sign_of_life(other.node);
         Ok(())
     }

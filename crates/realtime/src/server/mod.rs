@@ -1,7 +1,7 @@
 //! Runs a server in real time: a machine with its connections and its disk, until it is told to leave.
 //!
 //! One thread does everything. It wakes when messages have arrived, and gives all of them to the machine. Then it
-//! carries out the machine's outputs together: all records take one write and one sync. More messages arrive during the
+//! executes the machine's outputs together: all records take one write and one sync. More messages arrive during the
 //! sync.
 //!
 //! The machine starts when the cluster is [founded](crate::founding); under gossip it starts at once.
@@ -41,7 +41,7 @@ pub use commands::ServerHandle;
 /// The options that only a server has.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
-    /// The folder for the server's data.
+    /// The directory for the server's data.
     pub folder: PathBuf,
     /// The address at which the server listens. This is usually the address at which the others reach it.
     pub listen: ServerAddress,
@@ -134,7 +134,7 @@ pub struct RunningServer {
 impl RunningServer {
     async fn begin(options: NodeOptions, server: ServerOptions, remarks: RemarkPrinter) -> Result<Self, FatalError> {
         let ServerOptions { folder: path, listen, quorum, protocol_options } = server;
-        // The folder comes first: a refused start must not leave a recording behind.
+        // The directory comes first: a refused start must not leave a recording behind.
         let folder = ServerFolder::open(&path, &options, quorum)?;
         let recorder =
             options.recording.as_ref().map(|path| Recorder::create(path, Rc::clone(&remarks))).transpose()?;
@@ -187,7 +187,7 @@ impl RunningServer {
     ) -> Result<Verdict, FatalError> {
         let (inbox, clock) = (Rc::clone(&self.peers.inbox), self.clock);
         self.remark_missing_founders();
-        // The outputs of the machine's start are carried out before the first command of the console.
+        // The outputs of the machine's start are executed before the first command of the console.
         self.turn()?;
         while self.verdict.is_none() {
             let next = self.next_time();
@@ -376,7 +376,7 @@ impl RunningServer {
             (before, now) if before == now => return,
             (_, Some(ServerRole::Leader)) => "is now the leader".to_owned(),
             (Some(ServerRole::Leader), _) => "is no longer the leader".to_owned(),
-            // The path is absolute, because a relative path may name another folder than in the server's earlier
+            // The path is absolute, because a relative path may name another directory than in the server's earlier
             // incarnation.
             (_, Some(ServerRole::Learner)) => format!(
                 "is a non-voting learner because {} is not its original data directory. If the original still exists, \

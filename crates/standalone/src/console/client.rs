@@ -1,4 +1,4 @@
-//! The console of a client: carries out what the user types, and prints the answers.
+//! The console of a client: executes what the user types, and prints the answers.
 //!
 //! The console reads the next line when the previous operation is answered. If that takes so long that the client
 //! prints a remark, the console reads the next line without the answer. Answers are printed in the order of the

@@ -1,4 +1,4 @@
-//! Parses the lines that users type at the console of a server or client, and explains mistakes.
+//! Parses the lines that users type at the console of a server or client, and explains errors.
 //!
 //! Names, arguments and help come from the [table of commands](TABLE) of scripts. A server can cut and mend only its
 //! own links, and only in both directions.
@@ -27,7 +27,7 @@ const HELP: &str = "help";
 ///    server of the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsoleCommand {
-    /// Carries out an operation, and prints its answer.
+    /// Executes an operation, and prints its answer.
     Operation(Operation),
     /// Makes this server the one that the client asks first.
     Attach(NodeName),
@@ -109,11 +109,10 @@ impl ConsoleReader {
     /// Parses a line. Returns `None` if it is blank or a comment. `number` is the number of the line, from 1.
     ///
     /// # Errors
-    /// The mistakes in the line, as a text of several lines without the last line break.
+    /// The errors in the line, as a string of several lines without the last line break.
     pub fn read(&mut self, number: usize, text: &str) -> Result<Option<ConsoleCommand>, String> {
-        let explain = |mistakes: Vec<Diagnostic>| {
-            DiagnosticReport::of_line(&self.node.in_words(), (number, text), mistakes).brief()
-        };
+        let explain =
+            |errors: Vec<Diagnostic>| DiagnosticReport::of_line(&self.node.in_words(), (number, text), errors).brief();
         // `help` is not in the table of commands, so the parser does not know it.
         if let Some(topic) = help_topic(&typed(text)) {
             return help(self.node.kind, topic).map(|text| Some(ConsoleCommand::Help(text)));
@@ -122,13 +121,13 @@ impl ConsoleReader {
             Ok(None) => Ok(None),
             Ok(Some(statement)) => {
                 self.keys.note(statement.action.operation().map(|(_, operation)| operation));
-                self.command(&statement).map(Some).map_err(|mistake| explain(vec![*mistake]))
+                self.command(&statement).map(Some).map_err(|error| explain(vec![*error]))
             }
-            Err(mistakes) => Err(explain(mistakes)),
+            Err(errors) => Err(explain(errors)),
         }
     }
 
-    /// Converts a parsed statement to a command of this console. Returns a mistake if a node by hand cannot do what a
+    /// Converts a parsed statement to a command of this console. Returns an error if a standalone node cannot do what a
     /// script can.
     fn command(&self, statement: &Statement) -> Result<ConsoleCommand, Box<Diagnostic>> {
         if let Some((_, operation)) = statement.action.operation() {
@@ -198,7 +197,7 @@ fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>
     targets.iter().map(server).collect()
 }
 
-/// Refuses a role such as `leader` in place of a server: a node by hand does not know for sure who has which role.
+/// Refuses a role such as `leader` in place of a server: a standalone node does not know for sure who has which role.
 fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
     refuse(
         statement,
@@ -207,7 +206,7 @@ fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
     )
 }
 
-/// Returns a mistake for a command that this console has, but not with these arguments.
+/// Returns an error for a command that this console has, but not with these arguments.
 fn refuse(statement: &Statement, what: &str, help: &str) -> Box<Diagnostic> {
     let message = format!("`{}` {what}", statement.typed_name);
     let label = "this command has invalid arguments";

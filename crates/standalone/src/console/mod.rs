@@ -1,14 +1,14 @@
 //! The console of a server or client: reads what users type, and prints answers.
 //!
 //! [`InputLines`] reads lines, and [`ConsoleReader`] parses each into a [`ConsoleCommand`]. [`run_client`] and
-//! [`run_server`] run a node that carries out these commands. A [`Printer`] prints without disturbing the line that is
+//! [`run_server`] run a node that executes these commands. A [`Printer`] prints without disturbing the line that is
 //! being typed.
 //!
 //! What is guaranteed:
-//! 1. The next line is read after the previous one has been carried out.
-//! 2. No input ends the process by itself: mistakes are explained.
+//! 1. The next line is read after the previous one has been executed.
+//! 2. No input ends the process by itself: errors are explained.
 //! 3. Output never waits for the user.
-//! 4. A line with a mistake is not carried out, and the next one is. Without a terminal nobody may see the mistake, so
+//! 4. A line with an error is not executed, and the next one is. Without a terminal nobody may see the error, so
 //!    the node then ends with the exit code for wrong usage.
 
 mod arguments;
@@ -34,7 +34,7 @@ use splitbrain_realtime::options::NodeOptions;
 
 /// A server or client, as its console sees it.
 trait ConsoleNode: Send + 'static {
-    /// Carries out a command other than `help` and `leave`. Returns an answer or a remark to print, either of which may
+    /// Executes a command other than `help` and `leave`. Returns an answer or a remark to print, either of which may
     /// be empty. Returns `None` if the node has left.
     fn execute(&mut self, command: ConsoleCommand) -> Option<Result<String, String>>;
 
@@ -79,7 +79,7 @@ impl Console {
         Ok((Self { reader, typing, lines, printer }, terminal))
     }
 
-    /// Starts a thread that reads lines and lets the node carry them out.
+    /// Starts a thread that reads lines and lets the node execute them.
     fn attend(self, mut node: impl ConsoleNode) -> Result<(), SystemError> {
         let Self { mut reader, typing, lines, printer } = self;
         let is_seen = io::stdin().is_terminal();

@@ -1,4 +1,4 @@
-//! The console of a server: carries out what the user types, and prints parts of the server's state.
+//! The console of a server: executes what the user types, and prints parts of the server's state.
 
 use std::collections::BTreeSet;
 

@@ -155,7 +155,7 @@ fn on_counter(least: i64, before: &[HistoryAction], dice: &mut Dice) -> HistoryA
     }
 }
 
-/// Returns the next action on a text that is written and appended to.
+/// Returns the next action on a string that is written and appended to.
 fn on_text(number: u64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
     let held = before.iter().fold(String::new(), |held, action| match action {
         HistoryAction::Write(text) => text.clone(),

@@ -157,7 +157,7 @@ fn after_an_info_the_client_goes_on_as_another_process() {
     assert_eq!(bench.lines().iter().map(process_of).collect::<Vec<_>>(), [0, 0, 1, 1, 2, 2, 2, 2, 1, 1]);
 }
 
-/// Servers of splitbrain carry out each request once. So an error that tells the state of the key answers all requests.
+/// Servers of splitbrain execute each request once. So an error that tells the state of the key answers all requests.
 #[test]
 fn a_cas_that_found_another_value_had_no_effect_however_often_a_server_of_ours_was_asked() {
     let ended = |(program, code)| {

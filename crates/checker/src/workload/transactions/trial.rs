@@ -232,26 +232,26 @@ fn is_allowed(history: &[Transaction], values: Values, level: IsolationLevel) ->
 
 /// Returns a random history. Each transaction reads from some state that was there, or from the last one, and now and
 /// then something else.
-fn history(dice: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transaction> {
+fn history(rng: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transaction> {
     // The weaker levels are tried with all orders of versions, which are many more.
     let is_weak = level < IsolationLevel::SnapshotIsolation;
-    let (count, most_writes) = if is_weak { (2 + dice.index(3), 4) } else { (2 + dice.index(4), 8) };
+    let (count, most_writes) = if is_weak { (2 + rng.index(3), 4) } else { (2 + rng.index(4), 8) };
     let mut times: Vec<u64> = (1..=2 * count as u64).collect();
     for at in 1..times.len() {
-        times.swap(at, dice.index(at + 1));
+        times.swap(at, rng.index(at + 1));
     }
-    let (is_serial, slips) = (dice.below(2) == 0, dice.below(3));
+    let (is_serial, slips) = (rng.below(2) == 0, rng.below(3));
     let mut states = vec![State::default()];
     let mut written = State::default();
     let mut history = Vec::new();
     for index in 0..count {
-        let fate = [Fate::Aborted, Fate::Unknown].get(dice.index(12)).copied().unwrap_or(Fate::Committed);
-        let from = if is_serial { states.len() - 1 } else { dice.index(states.len()) };
+        let fate = [Fate::Aborted, Fate::Unknown].get(rng.index(12)).copied().unwrap_or(Fate::Committed);
+        let from = if is_serial { states.len() - 1 } else { rng.index(states.len()) };
         let (mut state, mut last) = (states[from].clone(), states[states.len() - 1].clone());
         let mut steps = Vec::new();
-        for _ in 0..1 + dice.index(3) {
-            let key = dice.index(KEYS);
-            let is_read = dice.below(2) == 0 || written[key].len() == most_writes;
+        for _ in 0..1 + rng.index(3) {
+            let key = rng.index(KEYS);
+            let is_read = rng.below(2) == 0 || written[key].len() == most_writes;
             let step = Step {
                 is_read,
                 key,
@@ -264,25 +264,25 @@ fn history(dice: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transa
             }
             steps.push(step);
         }
-        if fate == Fate::Committed || fate == Fate::Unknown && dice.below(2) == 0 || dice.below(8) == 0 {
+        if fate == Fate::Committed || fate == Fate::Unknown && rng.below(2) == 0 || rng.below(8) == 0 {
             states.push(last);
         }
         let (begun, ended) = (times[2 * index], times[2 * index + 1]);
         history.push(Transaction { steps, fate, begun: begun.min(ended), ended: begun.max(ended) });
     }
     for _ in 0..slips {
-        let transaction = dice.index(count);
+        let transaction = rng.index(count);
         let steps = &mut history[transaction].steps;
-        let step = dice.index(steps.len());
+        let step = rng.index(steps.len());
         let Step { is_read, key, values: found } = &mut steps[step];
         if *is_read {
             let mut others = written[*key].clone();
             for at in 1..others.len() {
-                others.swap(at, dice.index(at + 1));
+                others.swap(at, rng.index(at + 1));
             }
-            others.truncate(if values == Values::Lists { dice.index(others.len() + 1) } else { dice.index(2) });
+            others.truncate(if values == Values::Lists { rng.index(others.len() + 1) } else { rng.index(2) });
             // Nobody writes this value.
-            *found = if dice.below(10) == 0 { vec![99] } else { others };
+            *found = if rng.below(10) == 0 { vec![99] } else { others };
         }
     }
     history.sort_by_key(|transaction| transaction.begun);
@@ -295,10 +295,10 @@ fn verdicts_on_transactions_are_those_of_trying_every_order() {
         for ConsistencyModel { name, above: level, .. } in
             ConsistencyModel::ALL.into_iter().filter(ConsistencyModel::is_level)
         {
-            let mut dice = Dice::new(Draw::of(1).named(name));
+            let mut rng = Dice::new(Draw::of(1).named(name));
             let mut held = 0;
             for _ in 0..count() {
-                let history = history(&mut dice, values, level);
+                let history = history(&mut rng, values, level);
                 let calls: Vec<_> = history.iter().map(|one| one.call(values)).collect();
                 let report = report_on(values, level, &calls);
                 let is_allowed = is_allowed(&history, values, level);

@@ -29,10 +29,10 @@ pub enum LiteralError {
     /// No literal begins with this character.
     #[error("a literal cannot start with `{0}`")]
     UnexpectedCharacter(char),
-    /// A name, probably a text without quotes.
+    /// A name, probably a string without quotes.
     #[error("`{0}` is a name, not a literal")]
     BareName(String),
-    /// A text has no closing quote.
+    /// A string has no closing quote.
     #[error("the closing quote is missing")]
     UnclosedString,
     /// An opening bracket has no closing one.
@@ -53,7 +53,7 @@ pub enum LiteralError {
     /// An escape that is incomplete in Python, too.
     #[error("incomplete escape sequence")]
     IncompleteEscape,
-    /// An escape that names a letter: `\N{…}`
+    /// An escape that names a character: `\N{…}`
     #[error("named Unicode escapes are not supported")]
     NamedLetter,
     /// Half of a surrogate pair: `'\ud800'`
@@ -89,7 +89,7 @@ pub enum LiteralError {
 }
 
 impl LiteralError {
-    /// Returns whether a word with this error may be meant as a text without quotes.
+    /// Returns whether a word with this error may be meant as a string without quotes.
     pub fn may_be_text(&self) -> bool {
         matches!(
             self,

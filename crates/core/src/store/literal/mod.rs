@@ -1,6 +1,6 @@
 //! Literals of Python: what a student types at a console, and what Python would print for it.
 //!
-//! [`read`] takes one literal from the beginning of a text. A [`Literal`] is displayed as its Python repr, from which
+//! [`read`] takes one literal from the beginning of a string. A [`Literal`] is displayed as its Python repr, from which
 //! the same literal can be read again.
 //!
 //! What is guaranteed:
@@ -43,7 +43,7 @@ pub enum Literal {
     Integer(String),
     /// A number with a point or an exponent; never infinite.
     Float(f64),
-    /// A text.
+    /// A string.
     Text(String),
     /// `(1, 2)`
     Tuple(Vec<Literal>),
@@ -56,8 +56,8 @@ pub enum Literal {
 }
 
 impl Literal {
-    /// Returns a text that two literals share exactly if Python considers them the same key; none if Python cannot hash
-    /// the literal.
+    /// Returns a string that two literals share exactly if Python considers them the same key; none if Python cannot
+    /// hash the literal.
     fn identity(&self) -> Option<String> {
         match self {
             Self::Boolean(truth) => Some(u8::from(*truth).to_string()),

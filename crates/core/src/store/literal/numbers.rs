@@ -12,9 +12,9 @@ pub(super) fn read(line: &str, start: usize) -> Result<(Literal, usize), Located
     let sign = usize::from(rest.starts_with(['+', '-']));
     let end = start + sign + length(&rest[sign..]);
     let (is_negative, digits, here) = (rest.starts_with('-'), &line[start + sign..end], start..end);
-    if !digits.starts_with(|letter: char| letter.is_ascii_digit() || letter == '.') {
-        let letter = rest.chars().next().unwrap_or_default();
-        return LocatedLiteralError::new(LiteralError::UnexpectedCharacter(letter), start..start + letter.len_utf8());
+    if !digits.starts_with(|c: char| c.is_ascii_digit() || c == '.') {
+        let c = rest.chars().next().unwrap_or_default();
+        return LocatedLiteralError::new(LiteralError::UnexpectedCharacter(c), start..start + c.len_utf8());
     }
     let prefix = digits.get(..2).unwrap_or_default().to_ascii_lowercase();
     let literal = match prefix.as_str() {
@@ -33,12 +33,12 @@ pub(super) fn read(line: &str, start: usize) -> Result<(Literal, usize), Located
 fn length(rest: &str) -> usize {
     let is_hexadecimal = rest.get(..2).is_some_and(|prefix| prefix.eq_ignore_ascii_case("0x"));
     let mut before = ' ';
-    for (at, letter) in rest.char_indices() {
-        let is_sign = matches!(letter, '+' | '-') && matches!(before, 'e' | 'E') && !is_hexadecimal;
-        if !(letter.is_alphanumeric() || matches!(letter, '_' | '.') || is_sign) {
+    for (at, c) in rest.char_indices() {
+        let is_sign = matches!(c, '+' | '-') && matches!(before, 'e' | 'E') && !is_hexadecimal;
+        if !(c.is_alphanumeric() || matches!(c, '_' | '.') || is_sign) {
             return at;
         }
-        before = letter;
+        before = c;
     }
     rest.len()
 }

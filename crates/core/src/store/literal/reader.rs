@@ -39,7 +39,7 @@ impl<'t> Reader<'t> {
             '(' => self.within(Self::tuple),
             '[' => self.within(|reader, open| Ok(Literal::List(reader.members(open, ']')?.0))),
             '{' => self.within(Self::braces),
-            letter if letter.is_alphabetic() || letter == '_' => self.word(),
+            c if c.is_alphabetic() || c == '_' => self.word(),
             other => {
                 LocatedLiteralError::new(LiteralError::UnexpectedCharacter(other), start..start + other.len_utf8())
             }
@@ -56,11 +56,11 @@ impl<'t> Reader<'t> {
         Ok(literal)
     }
 
-    /// Reads `None`, `True`, `False`, `set()`, or a text with a prefix before its quote.
+    /// Reads `None`, `True`, `False`, `set()`, or a string with a prefix before its quote.
     fn word(&mut self) -> Result<Literal, LocatedLiteralError> {
         let start = self.at;
         let rest = self.rest();
-        let length = rest.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(rest.len());
+        let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
         let (word, behind) = rest.split_at(length);
         // Python's prefixes, such as `r` and `rb`, have at most two letters.
         if behind.starts_with(['\'', '"']) && length <= 2 {
@@ -176,7 +176,7 @@ impl<'t> Reader<'t> {
         self.skip_blanks();
         match self.peek() {
             None => LocatedLiteralError::new(LiteralError::UnclosedBracket(close), open..open + 1),
-            Some(letter) if letter == close => {
+            Some(c) if c == close => {
                 self.at += 1;
                 Ok(true)
             }
@@ -193,8 +193,8 @@ impl<'t> Reader<'t> {
                 self.at += 1;
                 Ok(true)
             }
-            Some(letter) if letter == close => Ok(false),
-            Some(letter) => LocatedLiteralError::new(LiteralError::MissingComma, self.at..self.at + letter.len_utf8()),
+            Some(c) if c == close => Ok(false),
+            Some(c) => LocatedLiteralError::new(LiteralError::MissingComma, self.at..self.at + c.len_utf8()),
         }
     }
 

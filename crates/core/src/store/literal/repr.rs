@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Write};
 
-/// The letters that Python escapes because of their Unicode category: control characters, formats, surrogates, private
-/// use, and separators except for the blank.
+/// The characters that Python escapes because of their Unicode category: control characters, formats, surrogates,
+/// private use, and separators except for the space.
 const UNPRINTABLE: &[(u32, u32)] = &[
     (0x0000, 0x001f),
     (0x007f, 0x00a0),
@@ -35,25 +35,25 @@ const UNPRINTABLE: &[(u32, u32)] = &[
     (0x10_0000, 0x10_fffd),
 ];
 
-fn is_printable(letter: char) -> bool {
-    let number = u32::from(letter);
-    // Almost all letters are in this range, which needs no search.
+fn is_printable(c: char) -> bool {
+    let number = u32::from(c);
+    // Almost all characters are in this range, which needs no search.
     (0x20..0x7f).contains(&number) || !UNPRINTABLE.iter().any(|&(first, last)| (first..=last).contains(&number))
 }
 
-/// Writes a text in single quotes, or in double quotes if it contains single ones and no double ones.
+/// Writes a string in single quotes, or in double quotes if it contains single ones and no double ones.
 pub(super) fn write_text(text: &str, formatter: &mut impl Write) -> fmt::Result {
     let quote = if text.contains('\'') && !text.contains('"') { '"' } else { '\'' };
     formatter.write_char(quote)?;
-    for letter in text.chars() {
-        let number = u32::from(letter);
-        match letter {
+    for c in text.chars() {
+        let number = u32::from(c);
+        match c {
             '\\' => formatter.write_str("\\\\")?,
             '\n' => formatter.write_str("\\n")?,
             '\r' => formatter.write_str("\\r")?,
             '\t' => formatter.write_str("\\t")?,
-            _ if letter == quote => write!(formatter, "\\{quote}")?,
-            _ if is_printable(letter) => formatter.write_char(letter)?,
+            _ if c == quote => write!(formatter, "\\{quote}")?,
+            _ if is_printable(c) => formatter.write_char(c)?,
             _ if number < 0x100 => write!(formatter, "\\x{number:02x}")?,
             _ if number < 0x1_0000 => write!(formatter, "\\u{number:04x}")?,
             _ => write!(formatter, "\\U{number:08x}")?,

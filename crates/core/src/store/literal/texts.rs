@@ -8,7 +8,7 @@ pub(super) fn read(line: &str, start: usize) -> Result<(Literal, usize), Located
     quoted(line, start, Escapes::Resolved)
 }
 
-/// Reads a text with a prefix before its quote. `r'…'` keeps backslashes, `u'…'` changes nothing.
+/// Reads a string with a prefix before its quote. `r'…'` keeps backslashes, `u'…'` changes nothing.
 pub(super) fn read_prefixed(line: &str, start: usize) -> Result<(Literal, usize), LocatedLiteralError> {
     let length = line[start..].find(['\'', '"']).unwrap_or_default();
     let prefix = &line[start..start + length];
@@ -39,8 +39,8 @@ fn quoted(line: &str, start: usize, escapes: Escapes) -> Result<(Literal, usize)
         if rest.starts_with(closing) {
             return Ok((Literal::Text(text), at + closing.len()));
         }
-        let mut letters = rest.chars();
-        match (letters.next(), letters.next()) {
+        let mut chars = rest.chars();
+        match (chars.next(), chars.next()) {
             (None, _) | (Some('\\'), None) => {
                 return LocatedLiteralError::new(LiteralError::UnclosedString, start..line.trim_end().len());
             }

@@ -70,7 +70,7 @@ impl ProtocolUnderTest for MultiPaxos {
     }
 
     fn is_chosen_by(_: &Rc<Block>, _: Ballot) -> bool {
-        // A leader accepts its whole log anew under its own ballot, so whatever a majority accepts under one ballot is
+        // A leader accepts its whole log again under its own ballot, so whatever a majority accepts under one ballot is
         // chosen.
         true
     }

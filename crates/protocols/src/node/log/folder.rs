@@ -1,4 +1,4 @@
-//! The data folder of a node. It is locked while the node runs.
+//! The data directory of a node. It is locked while the node runs.
 
 use std::fs::{self, File};
 use std::io;
@@ -7,27 +7,27 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{Flock, FlockArg};
 use splitbrain_core::base::SystemError;
 
-/// A data folder. The lock on it is released when this is dropped.
+/// A data directory. The lock on it is released when this is dropped.
 #[derive(Debug)]
 pub struct LockedFolder {
     path: PathBuf,
     handle: Flock<File>,
 }
 
-/// Why a node cannot use a folder.
+/// Why a node cannot use a directory.
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
-    /// Another node has locked the folder.
+    /// Another node has locked the directory.
     #[error(
         "the data directory {} is in use: this server is already running, or another server uses it; each server needs \
          its own directory",
         .0.display()
     )]
     InUse(PathBuf),
-    /// The path exists, and is not a folder.
+    /// The path exists, and is not a directory.
     #[error("{} is not a directory; each server needs its own data directory", .0.display())]
     NoFolder(PathBuf),
-    /// The folder, or a file in it, cannot be created, opened or locked.
+    /// The directory, or a file in it, cannot be created, opened or locked.
     #[error(transparent)]
     System(#[from] SystemError),
 }
@@ -41,10 +41,10 @@ impl FolderError {
 }
 
 impl LockedFolder {
-    /// Locks a folder, and creates it if it does not exist.
+    /// Locks a directory, and creates it if it does not exist.
     ///
     /// # Errors
-    /// Another node has locked the folder, or it cannot be created, opened or locked.
+    /// Another node has locked the directory, or it cannot be created, opened or locked.
     pub fn open(folder: &Path) -> Result<Self, FolderError> {
         let failed = FolderError::while_trying;
         if folder.exists() && !folder.is_dir() {
@@ -52,7 +52,7 @@ impl LockedFolder {
         }
         fs::create_dir_all(folder).map_err(failed("create the data directory", folder))?;
         let handle = File::open(folder).map_err(failed("open the data directory", folder))?;
-        // The lock is on the folder itself, so no lock file is needed.
+        // The lock is on the directory itself, so no lock file is needed.
         let lock = Flock::lock(handle, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| match error {
             nix::errno::Errno::EWOULDBLOCK => FolderError::InUse(folder.to_path_buf()),
             other => failed("lock the data directory", folder)(other.into()),
@@ -60,13 +60,13 @@ impl LockedFolder {
         Ok(Self { path: folder.to_path_buf(), handle: lock })
     }
 
-    /// Returns the path of the folder.
+    /// Returns the path of the directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Syncs the folder, so that the names of its files survive a loss of power. Returns false if the file system
+    /// Syncs the directory, so that the names of its files survive a loss of power. Returns false if the file system
     /// [cannot](sync_folder) do that.
     ///
     /// # Errors
@@ -76,8 +76,8 @@ impl LockedFolder {
     }
 }
 
-/// Syncs a folder, so that the names in it survive a loss of power. Returns false if the file system has no sync for
-/// folders, such as that of the shared folders of VirtualBox.
+/// Syncs a directory, so that the names in it survive a loss of power. Returns false if the file system has no sync for
+/// directories, such as that of the shared directories of VirtualBox.
 ///
 /// # Errors
 /// The disk failed.

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! All numbers are little-endian. A disk writes 512 bytes as a whole or not at all. Frames begin at multiples of 512,
-//! so a good frame behind a corrupt one is found without the length in the corrupt one.
+//! so a good frame after a corrupt one is found without the length in the corrupt one.
 //!
 //! Deliberately missing: the contents of records, and access to files.
 
@@ -33,7 +33,7 @@ pub fn write(sequence: u64, records: &[Vec<u8>], out: &mut Vec<u8>) {
     let length: usize = records.iter().map(|record| 4 + record.len()).sum();
     let count = |length: usize| u32::try_from(length).expect("a frame takes less than 4 GiB").to_le_bytes();
     out.extend_from_slice(MAGIC);
-    // The checksum covers everything behind it, so it is filled in last.
+    // The checksum covers everything after it, so it is filled in last.
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&sequence.to_le_bytes());
     out.extend_from_slice(&count(length));
@@ -53,7 +53,7 @@ pub struct Recovered {
     pub records: Vec<Vec<u8>>,
     /// The number of good frames.
     pub frames: u64,
-    /// The end of the last good frame, in bytes from the beginning of the log. Everything behind it is a torn write.
+    /// The end of the last good frame, in bytes from the beginning of the log. Everything after it is a torn write.
     pub length: usize,
 }
 
@@ -66,7 +66,7 @@ pub struct Recovered {
 pub struct Corrupt {
     /// The offset of the missing frame, in bytes from the beginning of the log.
     pub offset: usize,
-    /// The offset of the first good frame behind it.
+    /// The offset of the first good frame after it.
     pub good: usize,
 }
 
@@ -92,7 +92,7 @@ pub fn recover(log: &[u8]) -> Result<Recovered, Corrupt> {
     }
     let offset = recovered.length;
     let mut places = (offset..log.len()).step_by(SECTOR_BYTES);
-    // A frame with a smaller number does not belong behind this point, and does not prove that one is missing.
+    // A frame with a smaller number does not belong after this point, and does not prove that one is missing.
     match places.find(|&at| frame_at(log, at).is_some_and(|frame| frame.sequence >= recovered.frames)) {
         Some(good) => Err(Corrupt { offset, good }),
         None => Ok(recovered),

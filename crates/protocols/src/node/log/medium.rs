@@ -1,4 +1,4 @@
-//! The file that holds a log: a file in a folder, or a file in memory. Nodes in real time use
+//! The file that holds a log: a file in a directory, or a file in memory. Nodes in real time use
 //! [`SyncedLogFile`](super::SyncedLogFile).
 //!
 //! Bytes that were appended are visible at once when either file is opened again. In virtual time the master decides
@@ -54,11 +54,11 @@ pub struct Preamble {
     pub synced: u64,
 }
 
-/// A log in a file, without a preamble. Its folder is locked until this is dropped.
+/// A log in a file, without a preamble. Its directory is locked until this is dropped.
 #[derive(Debug)]
 pub struct LogFile {
     file: File,
-    /// Keeps the folder locked.
+    /// Keeps the directory locked.
     _folder: Rc<LockedFolder>,
 }
 
@@ -94,8 +94,8 @@ impl Medium for LogFile {
     }
 }
 
-/// A node's folder in memory, as a map from names to contents. Clones share their files: the node and the master have
-/// one each.
+/// A node's directory in memory, as a map from names to contents. Clones share their files: the node and the master
+/// have one each.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFolder(Rc<RefCell<BTreeMap<String, Vec<u8>>>>);
 

@@ -38,10 +38,10 @@ const USED_BYTES: usize = 16;
 /// The space that is reserved at once, in bytes.
 const ROOM_BYTES: u64 = 16 * 1024 * 1024;
 
-/// A log in a file with a preamble. Its folder is locked until this is dropped.
+/// A log in a file with a preamble. Its directory is locked until this is dropped.
 ///
 /// Space on the disk is reserved in advance, so that a sync writes little more than data. Otherwise every append would
-/// make the file longer, and every sync would have to write the new length too. The reserved space behind the log holds
+/// make the file longer, and every sync would have to write the new length too. The reserved space after the log holds
 /// zeros. If they are left after a crash, the next start takes them for a torn write, and cuts them off.
 #[derive(Debug)]
 pub struct SyncedLogFile {
@@ -53,7 +53,7 @@ pub struct SyncedLogFile {
     end: u64,
     /// The offset up to which space is reserved.
     room_end: u64,
-    /// Keeps the folder locked, and syncs the names in it.
+    /// Keeps the directory locked, and syncs the names in it.
     folder: Rc<LockedFolder>,
 }
 
@@ -83,7 +83,7 @@ impl SyncedLogFile {
         })
     }
 
-    /// Copies the log behind a preamble into a new file, and renames that to the name of the old one.
+    /// Copies the log after a preamble into a new file, and renames that to the name of the old one.
     fn write_anew(&mut self, new_path: &Path) -> io::Result<()> {
         let mut new = File::options().read(true).write(true).create(true).truncate(true).open(new_path)?;
         let preamble = Preamble { length: PREAMBLE_BYTES, synced: self.end };
@@ -229,7 +229,7 @@ mod tests {
         log.append().unwrap();
     }
 
-    /// Returns a folder with the log of a server that has synced three frames, the second of which takes several
+    /// Returns a directory with the log of a server that has synced three frames, the second of which takes several
     /// sectors, and has written a fourth one without a sync. Also returns the bytes of the file up to the last sync,
     /// and all of its bytes.
     fn written() -> (tempfile::TempDir, Vec<u8>, Vec<u8>) {

@@ -47,7 +47,7 @@ impl Disk {
         Log::open(self.medium(), OpenMode { owner, room: DiskSpace::Space, place: "data/log".to_owned() })
     }
 
-    /// Starts a gossip server on this disk. Returns what it puts out at its start, too.
+    /// Starts a gossip server on this disk. Returns what it emits at its start, too.
     fn server(&self, room: DiskSpace) -> Result<(Shell, Vec<NodeOutput>), ShellError> {
         let storage = Storage { medium: self.medium(), cluster: "main".to_owned(), place: "data/log".to_owned() };
         let init = Init {
@@ -244,7 +244,7 @@ fn a_full_disk_refuses_appends_until_there_is_room_and_loses_nothing() {
     assert_eq!((blocks(&server), disk_outputs(&effects)), (1, vec!["append 1536".to_owned(), "sync log".to_owned()]));
 }
 
-/// Locks a folder on the disk, and opens a file in it.
+/// Locks a directory on the disk, and opens a file in it.
 fn folder(path: &Path) -> Result<LogFile, String> {
     let file = LockedFolder::open(path).and_then(|locked| LogFile::open(Rc::new(locked), "log"));
     file.map_err(|error| error.to_string())

@@ -346,7 +346,7 @@ fn forget_stalls(server: &mut RaftServer) {
     }
 }
 
-/// Returns the records of a disk on which an entry stays once it is written: only entries behind the end are added.
+/// Returns the records of a disk on which an entry stays once it is written: only entries after the end are added.
 fn without_truncations(records: &[Vec<u8>]) -> Vec<Vec<u8>> {
     let mut length = 0;
     let rewrite = |bytes: &Vec<u8>| {
