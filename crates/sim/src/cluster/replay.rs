@@ -331,10 +331,8 @@ fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
 /// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
 fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) -> Result<T, String> {
     let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step, date: down.date }).ok_or(
-        "the line is not a valid \
-        step",
-    )?;
+    let (now, step) = down.now.zip(down.step).ok_or("the line is not a valid step")?;
+    let header = StepHeader { now, step, date: down.date };
     let kind = kind_of(down.body).map_err(|error| error.to_string())?;
     StepInput::read(&down, &kind, |input| take(header, input)).map_err(|error| error.to_string())
 }
@@ -494,7 +492,10 @@ impl ReplayedNode {
             }
         }
         self.files.remove_others(|name| files.iter().any(|(file, _)| file.as_str() == name))?;
-        files.iter().try_for_each(|(file, length)| self.files.cut(file.as_str(), *length))
+        for (file, length) in files {
+            self.files.cut(file.as_str(), *length)?;
+        }
+        Ok(())
     }
 
     /// Applies a disk fault to the files of a node. What the node itself noticed of it is on the recorded lines.
@@ -507,7 +508,10 @@ impl ReplayedNode {
                 let length =
                     self.files.all_files()?.into_iter().find(|(path, _)| *path == file).map_or(0, |(_, length)| length);
                 let offset = offset.parse().ok().filter(|offset| *offset < length);
-                offset.map_or(Ok(()), |offset| self.files.flip(&file, offset))
+                if let Some(offset) = offset {
+                    self.files.flip(&file, offset)?;
+                }
+                Ok(())
             }
             None if fault == "wipe" => self.files.wipe().map(drop),
             Some(_) | None => Ok(()),
@@ -568,7 +572,9 @@ impl NodeByHand {
             }
             SavedNodeEvent::Flushed(outputs) => match (self.flush(), outputs) {
                 (Ok(()), Some(outputs)) if !self.is_over() => {
-                    outputs.into_iter().try_for_each(|output| self.compare_output(line, output))?;
+                    for output in outputs {
+                        self.compare_output(line, output)?;
+                    }
                     return self.compare(line, None);
                 }
                 (flushed, _) => flushed,
@@ -620,7 +626,9 @@ impl NodeByHand {
         self.result.end = RecordingEnd::Whole;
         if self.run(|machine, outputs| machine.flush(outputs))?.is_some() {
             let mut lines = Vec::new();
-            self.pending.drain().for_each(|output| write_output(&mut lines, self.result.node, &output));
+            for output in self.pending.drain() {
+                write_output(&mut lines, self.result.node, &output);
+            }
             self.expected.extend(String::from_utf8_lossy(&lines).lines().map(str::to_owned));
         }
         Ok(())

@@ -60,7 +60,9 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
             return experiment.report_finding(&CommandFailure::InitUnanswered(limit, silent));
         }
         let late = format!(" within {limit}");
-        experiment.servers().into_iter().try_for_each(|server| report_missing_signs(experiment, server, &late))?;
+        for server in experiment.servers() {
+            report_missing_signs(experiment, server, &late)?;
+        }
     }
 }
 

@@ -164,9 +164,10 @@ impl ChangeCollector {
 
     fn note_stall(&mut self, node: NodeName, stall: &Stall) {
         self.changes.random_stalls += usize::from(stall.is_random);
-        self.changes.note(match stall.is_random && self.changes.random_stalls > MAX_RANDOM_STALLS {
-            true => format!("{node} further thread held"),
-            false => format!("{node} {stall}"),
+        self.changes.note(if stall.is_random && self.changes.random_stalls > MAX_RANDOM_STALLS {
+            format!("{node} further thread held")
+        } else {
+            format!("{node} {stall}")
         });
     }
 

@@ -66,7 +66,9 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         }
         for protocol in &protocols {
             mistakes.extend(check_leadership(statement, protocol, &protocols));
-            mistakes.extend(check_message_types(statement, protocol).filter(|_| !any_type));
+            if !any_type {
+                mistakes.extend(check_message_types(statement, protocol));
+            }
         }
     }
     mistakes.extend(check_fault_periods(statements));
@@ -135,18 +137,23 @@ pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
 #[must_use]
 pub fn joined_servers(statements: &[Statement]) -> Vec<NodeName> {
     let mut settings = Settings::new(None, None);
-    statements.iter().for_each(|statement| statement.action.prepare(&mut settings));
+    for statement in statements {
+        statement.action.prepare(&mut settings);
+    }
     settings.members.into_iter().collect()
 }
 
 /// Refuses `run` in a script for several protocols: the script is run once for each, and the program would be the same
 /// every time.
 fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic> {
-    (listed.len() > 1).then(|| {
+    if listed.len() <= 1 {
+        return None;
+    }
+    Some(
         Diagnostic::new("`run` cannot be combined with a list of several protocols", run.place)
             .label("servers run this program, whichever protocol is chosen")
-            .help("name at most one protocol; with `run`, the protocol only determines which commands are allowed")
-    })
+            .help("name at most one protocol; with `run`, the protocol only determines which commands are allowed"),
+    )
 }
 
 /// Returns the mistake of choosing a protocol on the command line although `run` makes servers talk TCP or UDP.
@@ -196,9 +203,10 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
     let also = role.map_or("", |_| "\nor select servers with `all`, `majority`, `minority` or `random`");
-    let help = match listed.len() > 1 {
-        true => format!("remove {name} from the protocols that this script declares{also}"),
-        false => format!("use a protocol that has a leader: {}{also}", leading.join(" or ")),
+    let help = if listed.len() > 1 {
+        format!("remove {name} from the protocols that this script declares{also}")
+    } else {
+        format!("use a protocol that has a leader: {}{also}", leading.join(" or "))
     };
     let label = format!("this command needs a leader, but {name} has none");
     let mistake = Diagnostic::new(message, statement.place).label(label).help(help);
@@ -213,9 +221,10 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
     let near = nearest_choice(unknown, known()).map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
     let owners = PROTOCOLS.iter().filter(|other| other.all_message_types().any(|known| known == unknown));
     let owners: Vec<_> = owners.map(|owner| owner.name).collect();
-    let elsewhere = match owners.is_empty() {
-        true => String::new(),
-        false => format!("`{unknown}` messages exist only in {}\n", owners.join(" and ")),
+    let elsewhere = if owners.is_empty() {
+        String::new()
+    } else {
+        format!("`{unknown}` messages exist only in {}\n", owners.join(" and "))
     };
     let listed: Vec<_> = known().collect();
     let mistake = Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)

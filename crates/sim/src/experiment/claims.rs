@@ -83,12 +83,11 @@ pub fn check_claim(
         }
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(server) => Ok(check_leader(experiment, server.name)),
-        Claim::Alive(server) => Ok(match experiment.cluster.runs_program(server.name) {
-            true => CheckResult::new(true, format!("that {} is alive", server.name)),
-            false => {
-                let death = describe_death(experiment, server.name);
-                CheckResult::new(false, format!("that {} is {death}", server.name))
-            }
+        Claim::Alive(server) => Ok(if experiment.cluster.runs_program(server.name) {
+            CheckResult::new(true, format!("that {} is alive", server.name))
+        } else {
+            let death = describe_death(experiment, server.name);
+            CheckResult::new(false, format!("that {} is {death}", server.name))
         }),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix { of, whole } => check_prefix(experiment, of.name, whole.name),
@@ -228,12 +227,11 @@ fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> R
     };
     let (one, other) = (&chains[0].1, &chains[1].1);
     let lengths = format!("{} on {of} and {} on {whole}", blocks(one), blocks(other));
-    Ok(match other.starts_with(one) {
-        true => CheckResult::new(true, lengths),
-        false => {
-            let found = format!("{lengths}, and the first chain is not a prefix of the second");
-            CheckResult::new(false, found).with_state(differing_blocks(&chains), "line")
-        }
+    Ok(if other.starts_with(one) {
+        CheckResult::new(true, lengths)
+    } else {
+        let found = format!("{lengths}, and the first chain is not a prefix of the second");
+        CheckResult::new(false, found).with_state(differing_blocks(&chains), "line")
     })
 }
 

@@ -112,7 +112,10 @@ fn continue_workload(experiment: &mut Experiment) -> Result<bool, RunError> {
         // Wrong answers are findings of the `workload` command, not of the command that is being executed.
         let command = run.command.clone();
         experiment.on_behalf_of(command, |experiment| {
-            wrong_answers.into_iter().try_for_each(|wrong| experiment.report_problem(wrong))
+            for wrong in wrong_answers {
+                experiment.report_problem(wrong)?;
+            }
+            Ok(())
         })?;
     }
     Ok(has_acted)
@@ -216,9 +219,10 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Reports the exits after typed lines that no `expect exit` has claimed.
 pub fn report_held_exits(experiment: &mut Experiment) -> Result<(), RunError> {
-    std::mem::take(&mut experiment.held_exits).into_iter().try_for_each(|HeldExit { command, failure, .. }| {
-        experiment.on_behalf_of(command, |experiment| experiment.report_finding(&failure))
-    })
+    for HeldExit { command, failure, .. } in std::mem::take(&mut experiment.held_exits) {
+        experiment.on_behalf_of(command, |experiment| experiment.report_finding(&failure))?;
+    }
+    Ok(())
 }
 
 /// Lets time pass until programs have responded to the lines that were typed, and those on terminals have started.

@@ -3,6 +3,8 @@
 //! If the command can name several nodes, the lines of each are indented below its name. That depends on the command
 //! alone, not on how many servers a role stands for, so that the output always has the same form.
 
+use std::fmt::Display;
+
 use splitbrain_core::base::NodeName;
 use splitbrain_script::{Role, Target};
 
@@ -11,10 +13,23 @@ use crate::experiment::command::Statement;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 
+/// Prints lines, each after `prefix`.
+pub fn print_lines(
+    experiment: &mut Experiment,
+    prefix: &str,
+    lines: impl IntoIterator<Item: Display>,
+) -> Result<(), RunError> {
+    for line in lines {
+        experiment.print(&format!("{prefix}{line}"))?;
+    }
+    Ok(())
+}
+
 /// Calls `print` with each node and the indentation of its lines. Roles stand for `eligible` servers only.
 pub fn print_each(
     experiment: &mut Experiment,
-    (statement, targets): (&Statement, &[Target]),
+    statement: &Statement,
+    targets: &[Target],
     eligible: impl Fn(&SimulatedCluster, NodeName) -> bool,
     print: impl Fn(&mut Experiment, NodeName, &str) -> Result<(), RunError>,
 ) -> Result<(), RunError> {

@@ -71,8 +71,8 @@ impl RequestCheck {
     fn check_join(&self, statement: &Statement) -> Option<Diagnostic> {
         let (client, server) = (statement.action.joins()?, statement.action.needs().server?);
         let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
-        (is_built_in && self.servers.get(&server) == Some(&RequestKinds::Nothing))
-            .then(|| refuse_server(statement, server))
+        let takes_nothing = self.servers.get(&server) == Some(&RequestKinds::Nothing);
+        if is_built_in && takes_nothing { Some(refuse_server(statement, server)) } else { None }
     }
 
     fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {

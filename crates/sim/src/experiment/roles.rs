@@ -54,7 +54,7 @@ pub fn resolve_roles(
     let order = draw_order(experiment, statement.canonical());
     for role in roles {
         let leader = experiment.cluster.leader();
-        let mut servers = select(role, (&order, leader), |server| eligible(&experiment.cluster, server));
+        let mut servers = select(role, &order, leader, |server| eligible(&experiment.cluster, server));
         servers.sort_unstable();
         let (word, wanted, found) = (role.word(), wanted_count(role, order.len()), servers.len());
         if servers.is_empty() {
@@ -123,7 +123,8 @@ fn wanted_count(role: Role, servers: usize) -> usize {
 /// Selects the eligible servers of a role from all servers in their random order.
 fn select(
     role: Role,
-    (order, leader): (&[NodeName], Option<NodeName>),
+    order: &[NodeName],
+    leader: Option<NodeName>,
     eligible: impl Fn(NodeName) -> bool,
 ) -> Vec<NodeName> {
     let count = wanted_count(role, order.len());
@@ -147,7 +148,7 @@ mod tests {
     fn the_majority_and_the_minority_are_all_and_have_nobody_in_common() {
         for count in 1..=9 {
             let order: Vec<_> = (1..=count).map(NodeName::server).collect();
-            let of = |role| select(role, (&order, None), |_| true);
+            let of = |role| select(role, &order, None, |_| true);
             let (majority, minority) = (of(Role::Majority), of(Role::Minority));
             assert!(majority.len() * 2 > order.len() && (majority.len() - 1) * 2 <= order.len());
             assert_eq!(majority.len() + minority.len(), order.len());
@@ -160,7 +161,7 @@ mod tests {
     fn a_role_stands_for_eligible_servers_only() {
         let order: Vec<_> = (1..=5).map(NodeName::server).collect();
         let alive = |server: NodeName| server.number != 1 && server.number != 5;
-        let of = |role| select(role, (&order, None), alive).into_iter().map(|server| server.number).collect::<Vec<_>>();
+        let of = |role| select(role, &order, None, alive).into_iter().map(|server| server.number).collect::<Vec<_>>();
         assert_eq!(of(Role::Majority), [2, 3, 4]);
         assert_eq!(of(Role::Minority), [4, 3]);
         assert_eq!(of(Role::Random), [2]);

@@ -184,7 +184,7 @@ fn run_configured<R: Observer + 'static>(
     let result = runner.run_all(script, on_finding, &err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let outcome = runner.outcome(result);
-    if let Some(reason) = outcome.stopped.as_ref().filter(|_| !has_reader_left) {
+    if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
     }
@@ -238,7 +238,9 @@ impl Runner {
         }
         let Experiment { evidence, settings, cluster, .. } = &mut self.experiment;
         cluster.may_have_disks = settings.wants_disks;
-        settings.crashes_at_calls.drain(..).for_each(|crash| cluster.expect_crash_at_call(crash));
+        for crash in settings.crashes_at_calls.drain(..) {
+            cluster.expect_crash_at_call(crash);
+        }
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
         if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
@@ -378,12 +380,13 @@ impl Runner {
             }
             let next = statements.get(index + 1);
             self.run_followed_by(statement, next)?;
-            if let (OnFinding::SkipRest, true, Some(next)) = (on_finding, self.has_findings(), next) {
+            if on_finding == OnFinding::SkipRest
+                && self.has_findings()
+                && let Some(next) = next
+            {
                 let (script, line) = (&self.script_name, next.place.line);
-                return Ok(err.line(format_args!(
-                    "stopped: {script}:{line}: skipping the rest of the script \
-                    (--fail-fast)"
-                ))?);
+                err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script (--fail-fast)"))?;
+                break;
             }
         }
         Ok(())
@@ -400,7 +403,9 @@ impl Runner {
         let Experiment { cluster, settings, .. } = &mut self.experiment;
         let known = cluster.node_names();
         let new: BTreeSet<_> = joining.iter().copied().filter(|name| !known.contains(name)).collect();
-        if let (program @ ServerProgram::Protocol(_), true) = (&settings.server_program, new.len() > 1) {
+        if new.len() > 1
+            && let program @ ServerProgram::Protocol(_) = &settings.server_program
+        {
             // An error is ignored here, because the command that joins the node runs into it again.
             let _ = cluster.prepare(&Vec::from_iter(new), program);
         }
@@ -571,10 +576,11 @@ impl Runner {
     /// has damaged too many disks for any promise. Servers that talk TCP promise nothing, and other clients write there.
     fn unjudged_promise(&self) -> Option<Consistency> {
         let experiment = &self.experiment;
-        if experiment.settings.server_program.networked().is_some() {
+        let has_network = experiment.settings.server_program.networked().is_some();
+        if has_network || experiment.reports.has_judged_answers || experiment.has_lost_disks() {
             return None;
         }
-        (!experiment.reports.has_judged_answers && !experiment.has_lost_disks()).then(|| experiment.consistency())
+        Some(experiment.consistency())
     }
 
     /// Collects evidence from the beginning of the run, although no command needs it yet. The prompt does this, because

@@ -134,9 +134,10 @@ impl Experiment {
 
     /// Records the seed in the trace, once. The seed cannot be changed afterwards.
     pub fn begin(&mut self) -> Result<(), RunError> {
-        match std::mem::replace(&mut self.has_begun, true) {
-            false => self.cluster.record(Event::Begun { seed: self.cluster.seed() }),
-            true => Ok(()),
+        if std::mem::replace(&mut self.has_begun, true) {
+            Ok(())
+        } else {
+            self.cluster.record(Event::Begun { seed: self.cluster.seed() })
         }
     }
 
@@ -260,8 +261,10 @@ impl Experiment {
     /// Warns once if the script has set the date, and a server that has just started does not see it.
     fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
         let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.capabilities(node).supervisor;
-        let Some(line) = self.settings.date_line.take_if(|_| is_ignored) else { return Ok(()) };
-        self.warn_at(line, &RunWarning::DateIgnored(node), "")
+        if is_ignored && let Some(line) = self.settings.date_line.take() {
+            self.warn_at(line, &RunWarning::DateIgnored(node), "")?;
+        }
+        Ok(())
     }
 
     /// Returns the configuration that a server gets when it starts.
@@ -285,10 +288,13 @@ impl Experiment {
         if servers == self.servers() {
             return Ok(());
         }
-        let alive: Vec<_> = self.servers.iter().copied().filter(|server| self.cluster.is_alive(*server)).collect();
-        alive
-            .into_iter()
-            .try_for_each(|server| self.cluster.control(server, &Control::Members { servers: servers.clone() }))
+        let members = Control::Members { servers };
+        for &server in &self.servers {
+            if self.cluster.is_alive(server) {
+                self.cluster.control(server, &members)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the servers that a client may use. Under consensus, the first is the one that the client asks first.

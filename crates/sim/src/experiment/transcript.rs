@@ -47,11 +47,9 @@ impl Transcript {
             ScriptEvent::Command { text, .. } => self.sink.line(format_args!("{at} {text}")),
             ScriptEvent::Settled => self.conclude(),
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
-            ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => {
-                text.lines().try_for_each(|line| self.detail('|', line))
-            }
+            ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => self.details('|', text),
             ScriptEvent::Warning { warning, .. } => self.detail('!', warning.frozen()),
-            ScriptEvent::Finding { text, .. } => text.lines().try_for_each(|line| self.detail('!', line)),
+            ScriptEvent::Finding { text, .. } => self.details('!', text),
             // Another observer keeps the snapshot. Roles and conditions are among the changes that `conclude` writes.
             ScriptEvent::Snapshot { .. } | ScriptEvent::RoleResolved { .. } | ScriptEvent::ConditionMet { .. } => {
                 Ok(())
@@ -62,6 +60,13 @@ impl Transcript {
     /// Writes a line that belongs to the command above it.
     fn detail(&self, mark: char, text: impl fmt::Display) -> Result<(), SystemError> {
         self.sink.line(format_args!("         {mark} {text}"))
+    }
+
+    fn details(&self, mark: char, text: &str) -> Result<(), SystemError> {
+        for line in text.lines() {
+            self.detail(mark, line)?;
+        }
+        Ok(())
     }
 
     /// Writes the changes since the last command.

@@ -59,7 +59,7 @@ impl FaultSet {
         self.untyped.is_empty() && self.typed.is_empty()
     }
 
-    pub fn insert(&mut self, (id, ends): (FaultId, (NodeName, NodeName)), rule: FaultRule, draw_key: Draw) {
+    pub fn insert(&mut self, id: FaultId, ends: (NodeName, NodeName), rule: FaultRule, draw_key: Draw) {
         let precedence = Precedence { is_selective: !rule.is_for_whole_link(), serial: self.serials };
         self.serials += 1;
         let class = |rule: &FaultRule| {

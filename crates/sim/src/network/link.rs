@@ -82,7 +82,8 @@ impl Link {
     /// Puts a fault in force, or lifts faults if its chance or rate is 0. Returns whether that changes anything.
     pub fn set(
         &mut self,
-        (id, ends): (FaultId, LinkEnds),
+        id: FaultId,
+        ends: LinkEnds,
         rule: &FaultRule,
         draw_key: Draw,
         registry: &mut FaultRegistry,
@@ -107,8 +108,8 @@ impl Link {
                 |other: &FaultRule| (other.is_for_whole_link(), &other.filter) == (is_for_whole_link, filter);
             self.lift_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), is_replaced));
         }
-        registry.note_change(id, (rule.fault, ends), 1);
-        self.faults.entry(kind).or_default().insert((id, ends), rule.clone(), draw_key);
+        registry.note_change(id, rule.fault, ends, 1);
+        self.faults.entry(kind).or_default().insert(id, ends, rule.clone(), draw_key);
         true
     }
 
@@ -146,7 +147,7 @@ impl Link {
             (kind == FaultKind::Rate, kind, fault.precedence)
         });
         for fault in &lifted {
-            registry.note_change(fault.id, (fault.rule.fault, fault.ends), -1);
+            registry.note_change(fault.id, fault.rule.fault, fault.ends, -1);
             registry.remove_link(fault.id);
         }
         if self.rate().is_none() {
@@ -170,7 +171,9 @@ impl Link {
     /// Counts one effect of each cut and hold of this link: something that needed the link was done without it.
     pub fn count_absence(&self, registry: &mut FaultRegistry) {
         self.count_cut_effect(1, registry);
-        self.whole_hold().into_iter().for_each(|hold| registry.count_effect(hold.id, 1));
+        if let Some(hold) = self.whole_hold() {
+            registry.count_effect(hold.id, 1);
+        }
     }
 
     /// Counts the messages as an effect of every cut in force, since each cut alone would have stopped them.

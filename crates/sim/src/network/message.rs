@@ -209,7 +209,7 @@ impl Link {
             Some(loss) if self.choose(loss, registry) => return SendResult::Lost(LossReason::Loss),
             Some(_) | None => {}
         }
-        let is_doubled = duplicate.is_some_and(|duplicate| self.choose(duplicate, registry));
+        let duplicate = duplicate.filter(|duplicate| self.choose(*duplicate, registry));
         let drawn = delay.map(DrawnFault::delay);
         // If messages take no time on this link, there is none in flight to overtake.
         let span = drawn.map_or(message.default_delay(), |(span, _)| span);
@@ -220,7 +220,7 @@ impl Link {
         } else {
             self.arrival(message, drawn, registry)
         };
-        let copy = duplicate.filter(|_| is_doubled).map(|duplicate| {
+        let copy = duplicate.map(|duplicate| {
             if let LinkFault::Duplicate { lag: lag @ Span(1..), .. } = duplicate.deciding.fault {
                 let at = arrival.at + lag;
                 return Arrival { at, event: Some(MessageEvent::Delayed { by: at - message.now }) };
@@ -232,7 +232,9 @@ impl Link {
             self.arrival(message, drawn, registry)
         });
         // The delay has no effect on a message that overtakes others, but still has one on its duplicate.
-        if let Some(delay) = delay.filter(|_| !overtakes || is_doubled) {
+        if (!overtakes || duplicate.is_some())
+            && let Some(delay) = delay
+        {
             self.count_decision(delay.deciding, true, registry);
         }
         // The trace mentions `deliver` already, so a hold at the end of the link must not add a second event.

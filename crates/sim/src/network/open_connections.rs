@@ -81,7 +81,10 @@ impl OpenConnections {
             let service_port = if is_shared { destination.port() } else { source.port().min(destination.port()) };
             self.connections.insert(key, Connection { endpoints, service_port, is_reset: false, last_used: 0 });
         }
-        let Some(connection) = self.connections.get_mut(&key).filter(|_| !segment.has(Segment::RST)) else { return };
+        if segment.has(Segment::RST) {
+            return;
+        }
+        let Some(connection) = self.connections.get_mut(&key) else { return };
         connection.last_used = self.packets;
         let endpoint = &mut connection.endpoints[sender];
         advance(&mut endpoint.sent, segment.next_number());

@@ -106,9 +106,10 @@ impl OrphanedConnections {
         if let Some(acknowledged) = segment.acknowledged() {
             orphan.unacknowledged.retain(|(end, _)| is_after(*end, acknowledged));
         }
-        Some(match segment.has(Segment::FIN) {
-            true => MachineAnswer::Packet(acknowledgment_packet(ends.0, ends.1, orphan.sent, segment.next_number())),
-            false => MachineAnswer::Silence,
+        Some(if segment.has(Segment::FIN) {
+            MachineAnswer::Packet(acknowledgment_packet(ends.0, ends.1, orphan.sent, segment.next_number()))
+        } else {
+            MachineAnswer::Silence
         })
     }
 }

@@ -43,7 +43,9 @@ impl PortTable {
     pub fn leave(&mut self, node: NodeName) {
         self.unseen.remove(&node);
         let keys: Vec<_> = self.claims.range((node, 0)..=(node, u64::MAX)).map(|(key, _)| *key).collect();
-        keys.into_iter().for_each(|key| self.replace(key, None));
+        for key in keys {
+            self.replace(key, None);
+        }
     }
 
     /// Records a change that a node has reported.
@@ -114,7 +116,9 @@ mod tests {
             actions in vec((0..3_u32, 0..3_u64, 0..5_u8), 0..60),
         ) {
             let mut table = PortTable::default();
-            (0..3).for_each(|node| table.join(NodeName::server(node)));
+            for node in 0..3 {
+                table.join(NodeName::server(node));
+            }
             let mut views: [BTreeMap<SocketKey, u64>; 3] = Default::default();
             // The time at which each claim was made, and that at which it ends.
             let mut model: BTreeMap<SocketKey, (u64, u64)> = BTreeMap::new();

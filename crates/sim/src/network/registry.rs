@@ -123,17 +123,19 @@ impl FaultRegistry {
     }
 
     /// Records that a fault has begun on a link, with a `sign` of 1, or was lifted there, with -1.
-    pub fn note_change(&mut self, id: FaultId, (fault, ends): (LinkFault, (NodeName, NodeName)), sign: i32) {
-        self.changes.iter_mut().for_each(|changes| changes.push((id.number, fault.name(), ends, sign)));
+    pub fn note_change(&mut self, id: FaultId, fault: LinkFault, ends: (NodeName, NodeName), sign: i32) {
+        if let Some(changes) = &mut self.changes {
+            changes.push((id.number, fault.name(), ends, sign));
+        }
     }
 
     /// Returns the changes of links since the last call, by command and kind. Changes that undo each other are left out.
     pub fn take_changes(&mut self) -> Vec<FaultChange> {
         let Some(changes) = self.changes.as_mut().filter(|changes| !changes.is_empty()) else { return Vec::new() };
         let mut sums: BTreeMap<_, i32> = BTreeMap::new();
-        changes
-            .drain(..)
-            .for_each(|(command, fault, ends, sign)| *sums.entry((command, fault, ends)).or_default() += sign);
+        for (command, fault, ends, sign) in changes.drain(..) {
+            *sums.entry((command, fault, ends)).or_default() += sign;
+        }
         let mut groups: BTreeMap<_, Vec<(NodeName, NodeName)>> = BTreeMap::new();
         for ((command, fault, ends), sum) in sums.into_iter().filter(|(_, sum)| *sum != 0) {
             groups.entry((command, fault, sum < 0)).or_default().push(ends);
@@ -160,7 +162,9 @@ impl FaultRegistry {
     /// Records an effect of a command apart from its effects on links. Does nothing if no fault of the command is in
     /// force.
     pub fn note_effect(&mut self, id: FaultId) {
-        self.in_force.get_mut(&id.number).into_iter().for_each(|effects| effects.effects += 1);
+        if let Some(effects) = self.in_force.get_mut(&id.number) {
+            effects.effects += 1;
+        }
     }
 
     /// Returns the warnings about faults that are over and had no effect, in the order of the script. Each warning is

@@ -103,7 +103,7 @@ impl Switch {
         // partition is in force and counts their effects.
         if was_open || layer == CutLayer::Partition {
             let rule = FaultRule { fault: LinkFault::Cut(layer), filter: MessageFilter::everything() };
-            link.set((id, ends), &rule, id.draw(), &mut self.registry);
+            link.set(id, ends, &rule, id.draw(), &mut self.registry);
             link.begin_epoch(stopped, &mut self.registry);
         }
         was_open
@@ -139,7 +139,9 @@ impl Switch {
 
     /// Lifts the partition itself, but none of its cuts.
     fn end_partition(&mut self) {
-        self.partition.take().into_iter().for_each(|last| self.registry.remove_link(last));
+        if let Some(last) = self.partition.take() {
+            self.registry.remove_link(last);
+        }
     }
 
     /// Returns the command of the partition in force.
@@ -164,7 +166,7 @@ impl Switch {
         let (from, to) = ends;
         self.has_changed = true;
         let draw_key = id.draw().named(&format!("{from}->{to}"));
-        self.links.get_or_default(ends).set((id, ends), rule, draw_key, &mut self.registry)
+        self.links.get_or_default(ends).set(id, ends, rule, draw_key, &mut self.registry)
     }
 
     /// Puts `deliver` in force on links. Each link comes with the number of its held messages that the caller delivers

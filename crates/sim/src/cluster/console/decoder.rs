@@ -38,7 +38,9 @@ impl TerminalDecoder {
         let bytes = [&std::mem::take(&mut self.partial), bytes].concat();
         let mut chunks = bytes.utf8_chunks().peekable();
         while let Some(chunk) = chunks.next() {
-            chunk.valid().chars().for_each(|character| self.add(character, &mut text));
+            for character in chunk.valid().chars() {
+                self.add(character, &mut text);
+            }
             let is_incomplete = || str::from_utf8(chunk.invalid()).is_err_and(|error| error.error_len().is_none());
             if chunks.peek().is_none() && is_incomplete() {
                 self.partial = chunk.invalid().to_vec();

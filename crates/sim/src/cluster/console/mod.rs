@@ -61,7 +61,7 @@ pub enum ResponseCause {
 
 impl NodeConsole {
     /// Returns the console of a program whose output starts at `offset` in the log.
-    pub fn new(kind: ConsoleKind, (path, offset): (PathBuf, u64), now: Time) -> Self {
+    pub fn new(kind: ConsoleKind, path: PathBuf, offset: u64, now: Time) -> Self {
         Self {
             kind,
             output: ConsoleOutput::default(),
@@ -97,7 +97,10 @@ impl NodeConsole {
         if before.has_unread_input != status.has_unread_input || before.is_busy != status.is_busy {
             self.last_activity = now;
         }
-        if let Some(awaited) = self.awaited.as_mut().filter(|_| before.has_unread_input && !status.has_unread_input) {
+        if before.has_unread_input
+            && !status.has_unread_input
+            && let Some(awaited) = self.awaited.as_mut()
+        {
             awaited.since = now;
         }
     }

@@ -137,7 +137,8 @@ impl NodeDisk {
 
     /// Lifts `torn` at a crash. Returns the warning if there was nothing to tear.
     pub fn use_up_torn(&mut self, had_unsynced_data: bool) -> Option<UnusedFault> {
-        self.faults.torn.take().filter(|_| !had_unsynced_data)?.unused("torn", NoEffect::AllSynced)
+        let torn = self.faults.torn.take()?;
+        if had_unsynced_data { None } else { torn.unused("torn", NoEffect::AllSynced) }
     }
 
     fn flip(&mut self, offset: u64, flip: TrackedFault) -> Result<Vec<UnusedFault>, SystemError> {
@@ -165,8 +166,8 @@ impl NodeDisk {
         // An empty disk is not a gap: the server knows that it has lost everything.
         self.is_damaged |= !was_empty;
         (self.faults.changed, self.faults.flipped) = (Some(wipe.line), None);
-        let unused = wipe.unused("wipe", NoEffect::EmptyDisk);
-        Ok(Vec::from_iter(unused.filter(|_| was_empty)))
+        let unused = if was_empty { wipe.unused("wipe", NoEffect::EmptyDisk) } else { None };
+        Ok(Vec::from_iter(unused))
     }
 
     /// Returns whether a fault is active that `heal` lifts.
@@ -193,8 +194,10 @@ impl NodeDisk {
             full.has_effect = true;
             return Some(FaultSource { line: full.line, effect: DiskExitCause::Full });
         }
-        let changed = self.faults.changed.filter(|_| state == NodeState::Starting)?;
-        Some(FaultSource { line: changed, effect: DiskExitCause::Contents })
+        match state {
+            NodeState::Starting => Some(FaultSource { line: self.faults.changed?, effect: DiskExitCause::Contents }),
+            NodeState::Running => None,
+        }
     }
 
     /// Records that the node has read the content of the disk and runs. A later exit has another reason.

@@ -159,7 +159,11 @@ impl NodeFiles {
             }
             Self::Memory(folder) => {
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
-                folder.with(|files| files.get_mut(name).into_iter().for_each(|bytes| bytes.truncate(length)));
+                folder.with(|files| {
+                    if let Some(bytes) = files.get_mut(name) {
+                        bytes.truncate(length);
+                    }
+                });
                 Ok(())
             }
         }
@@ -186,7 +190,9 @@ impl NodeFiles {
                 let offset = usize::try_from(offset).unwrap_or(usize::MAX);
                 folder.with(|files| {
                     let byte = files.get_mut(name).and_then(|bytes| bytes.get_mut(offset));
-                    byte.into_iter().for_each(|byte| *byte ^= FLIPPED_BIT);
+                    if let Some(byte) = byte {
+                        *byte ^= FLIPPED_BIT;
+                    }
                 });
                 Ok(())
             }

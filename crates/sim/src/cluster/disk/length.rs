@@ -52,13 +52,13 @@ impl FileLength {
     /// everything before it. Returns how many appends lost something, and where the last one was torn.
     pub fn lose_power(&mut self, tears: bool) -> (usize, Option<u64>) {
         let unsynced = std::mem::take(&mut self.unsynced);
-        match unsynced.split_last().filter(|_| tears) {
-            Some((last, before)) => {
+        match unsynced.split_last() {
+            Some((last, before)) if tears => {
                 let middle = (before.last().copied().unwrap_or(self.synced) + last) / 2;
                 self.synced = middle;
                 (1, Some(middle))
             }
-            None => (unsynced.len(), None),
+            Some(_) | None => (unsynced.len(), None),
         }
     }
 }

@@ -121,7 +121,9 @@ impl NodeDisk {
         if let NodeFiles::Memory(folder) = &self.files {
             folder.with(|files| files.hash(hasher));
         }
-        self.lengths.values().for_each(|length| length.synced().hash(hasher));
+        for length in self.lengths.values() {
+            length.synced().hash(hasher);
+        }
     }
 
     /// Records a change that the node reports. The node does not rename files itself, but the master does it here.
@@ -277,7 +279,10 @@ impl NodeDisk {
     /// # Errors
     /// If a file is shorter than reported, or the files cannot be read.
     pub fn check_lengths(&self) -> Result<(), DiskError> {
-        self.lengths.keys().try_for_each(|file| self.check_length(file))
+        for file in self.lengths.keys() {
+            self.check_length(file)?;
+        }
+        Ok(())
     }
 
     fn check_length(&self, file: &FileName) -> Result<(), DiskError> {

@@ -66,7 +66,9 @@ impl NodeDisk {
             DiskOperation::Sync => DiskAccess::Syncs,
             _ => DiskAccess::Writes,
         };
-        if let Some((_, slow)) = self.faults.slow.as_mut().filter(|_| access == DiskAccess::Syncs) {
+        if access == DiskAccess::Syncs
+            && let Some((_, slow)) = self.faults.slow.as_mut()
+        {
             slow.has_effect = true;
         }
         if access == DiskAccess::Syncs && self.faults.full.is_none() && self.faults.failing.is_empty() {

@@ -46,7 +46,9 @@ impl Waits {
         let watch = move || {
             while let Some(waits) = Weak::upgrade(&shared).map(Self) {
                 sleep(TICK);
-                waits.notices().iter_mut().for_each(|notices| notices.tick());
+                if let Some(mut notices) = waits.notices() {
+                    notices.tick();
+                }
             }
         };
         let thread = std::thread::Builder::new().name("waits".to_owned()).spawn(watch);
@@ -60,7 +62,9 @@ impl Waits {
 
     /// Resets the delay before the next notice to that of the first. The prompt does this for each command.
     pub fn reset_notice_delay(&self) {
-        self.notices().iter_mut().for_each(|notices| notices.notice_delay = FIRST_NOTICE_DELAY);
+        if let Some(mut notices) = self.notices() {
+            notices.notice_delay = FIRST_NOTICE_DELAY;
+        }
     }
 
     /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was told.
@@ -96,7 +100,9 @@ impl Notices {
     }
 
     fn tick(&mut self) {
-        self.unreported.values_mut().for_each(|(_, waited)| *waited += TICK);
+        for (_, waited) in self.unreported.values_mut() {
+            *waited += TICK;
+        }
         // `>`, and not `>=`: the first tick may come right after the wait began.
         if let Some(innermost) = self.unreported.last_entry().filter(|wait| wait.get().1 > self.notice_delay) {
             let (awaited, _) = innermost.remove();
@@ -121,7 +127,9 @@ mod tests {
     fn the_innermost_wait_is_told_once_and_the_next_one_later() {
         let mut notices = Notices::new(|line| PRINTED.lock().unwrap().push(line.to_owned()));
         let printed_within = |notices: &mut Notices, seconds: u32| {
-            (0..seconds * 4).for_each(|_| notices.tick());
+            for _ in 0..seconds * 4 {
+                notices.tick();
+            }
             std::mem::take(&mut *PRINTED.lock().unwrap())
         };
         notices.begin("the command".to_owned());

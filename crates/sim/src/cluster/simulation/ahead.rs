@@ -82,7 +82,10 @@ impl SimulatedCluster {
                 || inputs.given == 0
                     && !*may_hear_of_death
                         .get_or_insert_with(|| self.nodes.values().any(SimulatedNode::is_dead_or_may_die));
-            let Some(input) = self.certain_input(event).filter(|_| is_certain) else { continue };
+            if !is_certain {
+                continue;
+            }
+            let Some(input) = self.certain_input(event) else { continue };
             let Some(node) = self.nodes.get_mut(name).filter(|node| node.runs()) else { continue };
             if inputs.given >= node.inputs_ahead {
                 // If the node crashes in the step of one input, it must not have the next. Programs that run by the
@@ -106,11 +109,9 @@ impl SimulatedCluster {
             self.ahead.events_to_skip = 0;
         }
         for name in seen.keys() {
-            self.nodes
-                .get_mut(*name)
-                .and_then(|node| node.host.as_mut())
-                .into_iter()
-                .for_each(|host| host.send_ahead());
+            if let Some(host) = self.nodes.get_mut(*name).and_then(|node| node.host.as_mut()) {
+                host.send_ahead();
+            }
         }
         last
     }

@@ -28,7 +28,7 @@ pub struct KnownAssertion {
 }
 
 impl Assertions {
-    pub(super) fn note(&mut self, (node, at): (NodeName, Time), report: AssertionReport) {
+    pub(super) fn note(&mut self, node: NodeName, at: Time, report: AssertionReport) {
         let AssertionReport { id, message, kind, result, place, details } = report;
         let new = || KnownAssertion { message: message.clone(), kind, has_held: false, has_failed: false };
         let known = self.by_id.entry(id).or_insert_with(new);

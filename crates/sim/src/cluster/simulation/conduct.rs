@@ -124,11 +124,14 @@ impl Conduct {
     }
 
     pub(super) fn note_crash(&mut self, node: NodeName, losses: &[DiskLoss]) {
-        self.crash_losses.remove(&node);
-        self.crash_losses.extend((!losses.is_empty()).then(|| (node, DiskLoss::summary(losses))));
+        if losses.is_empty() {
+            self.crash_losses.remove(&node);
+        } else {
+            self.crash_losses.insert(node, DiskLoss::summary(losses));
+        }
     }
 
-    pub(super) fn note_received(&mut self, (from, to): (NodeName, NodeName), kind: &str) {
+    pub(super) fn note_received(&mut self, from: NodeName, to: NodeName, kind: &str) {
         let Some(program) = self.programs.get_mut(&to) else { return };
         self.window_requests += u64::from(from.kind == NodeKind::Client);
         let types = program.received.entry(from).or_default();
@@ -137,10 +140,12 @@ impl Conduct {
         }
     }
 
-    pub(super) fn note_sent(&mut self, now: Time, (from, to): (NodeName, NodeName), kind: &str) {
+    pub(super) fn note_sent(&mut self, now: Time, from: NodeName, to: NodeName, kind: &str) {
         if now >= self.window_start + STORM_WINDOW {
             (self.window_start, self.window_requests) = (now, 0);
-            self.programs.values_mut().for_each(|program| program.sent_in_window.clear());
+            for program in self.programs.values_mut() {
+                program.sent_in_window.clear();
+            }
         }
         let Some(program) = self.programs.get_mut(&from) else { return };
         program.has_sent = true;
@@ -161,7 +166,7 @@ impl Conduct {
 
     /// Returns the `src` of a message if the sender must not use it. As in Maelstrom, a server may pass on what it has
     /// received, and may ask other nodes in the name of a client.
-    pub(super) fn wrong_source(&self, (from, to): (NodeName, NodeName), payload: &Payload) -> Option<NodeName> {
+    pub(super) fn wrong_source(&self, from: NodeName, to: NodeName, payload: &Payload) -> Option<NodeName> {
         let source = payload.speaker()?;
         let types = self.programs.get(&from)?.received.get(&source);
         let is_passed_on = types.is_some_and(|types| types.len() == MAX_TYPES || types.contains(payload.kind()));
@@ -169,21 +174,27 @@ impl Conduct {
         (!is_passed_on && !is_for_client).then_some(source)
     }
 
-    pub(super) fn note_request(&mut self, (caller, server): (NodeName, NodeName), body: &Json) {
-        let Some(id) = body["msg_id"].as_u64().filter(|_| self.programs.contains_key(&server)) else { return };
+    pub(super) fn note_request(&mut self, caller: NodeName, server: NodeName, body: &Json) {
+        if !self.watches(server) {
+            return;
+        }
+        let Some(id) = body["msg_id"].as_u64() else { return };
         let requests = self.callers.entry(caller).or_default();
         self.unmatched_answer = self.unmatched_answer.take().or(requests.suspect.take());
         requests.unanswered.insert(id, body["type"].as_str().unwrap_or_default().to_owned());
         requests.last_id = id;
     }
 
-    pub(super) fn note_answer(&mut self, (server, caller): (NodeName, NodeName), body: &Json) {
+    pub(super) fn note_answer(&mut self, server: NodeName, caller: NodeName, body: &Json) {
         let Some(CallerRequests { unanswered, last_id, suspect }) = self.callers.get_mut(&caller) else { return };
         let answered = body["in_reply_to"].as_u64().filter(|id| unanswered.remove(id).is_some());
         if answered == Some(*last_id) {
             *suspect = None;
         }
-        let Some(request) = unanswered.get(last_id).filter(|_| answered.is_none() && suspect.is_none()) else { return };
+        if answered.is_some() || suspect.is_some() {
+            return;
+        }
+        let Some(request) = unanswered.get(last_id) else { return };
         let quoted = |json: &Json| Quoted::new(json.to_string().as_bytes());
         let mistake = match body.get("in_reply_to") {
             Some(id) => format!("with `in_reply_to` {}", quoted(id)),

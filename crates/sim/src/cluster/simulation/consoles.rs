@@ -79,8 +79,8 @@ impl SimulatedCluster {
         for name in self.awaited_consoles.clone() {
             let node = self.node(name);
             let can_respond = node.runs() && node.runs_program();
-            let end = node.console.as_ref().and_then(NodeConsole::end_of_wait).filter(|_| can_respond);
-            if let Some(end) = end.filter(|end| *end > now) {
+            let end = node.console.as_ref().and_then(NodeConsole::end_of_wait);
+            if can_respond && let Some(end) = end.filter(|end| *end > now) {
                 wait = Some(wait.map_or(end, |other| end.min(other)));
                 continue;
             }
@@ -106,7 +106,7 @@ impl SimulatedCluster {
             let start = host.control().readiness_probe()?.log_start;
             Some((host.process()?.log().to_owned(), start))
         });
-        node.console = kind.zip(log).map(|(kind, log)| NodeConsole::new(kind, log, now));
+        node.console = kind.zip(log).map(|(kind, (path, offset))| NodeConsole::new(kind, path, offset, now));
         if self.has_terminal(name) {
             self.awaited_consoles.insert(name);
         }
@@ -143,6 +143,9 @@ impl SimulatedCluster {
                 format!("{name} printed more than 16 MiB at once, and the transcript has only the end; print less");
             self.unreported_gaps.push(Gap::warning(GapKind::TruncatedOutput, message));
         }
-        lines.iter().try_for_each(|text| self.record(Event::Node(name, NodeEvent::Printed { text })))
+        for text in &lines {
+            self.record(Event::Node(name, NodeEvent::Printed { text }))?;
+        }
+        Ok(())
     }
 }

@@ -49,7 +49,8 @@ impl SimulatedCluster {
     pub fn set_file_fault(
         &mut self,
         name: NodeName,
-        (fault, pattern): (DiskFault, &FilePattern),
+        fault: DiskFault,
+        pattern: &FilePattern,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
         self.spawner.save_user_files(name);
@@ -113,8 +114,9 @@ impl SimulatedCluster {
 
     /// Cancels all crashes that are ordered and have not happened yet.
     pub fn call_off_crashes(&mut self) {
-        let crashes = self.nodes.values_mut().filter_map(|node| node.pending_crash.as_mut());
-        crashes.for_each(|crash| crash.is_called_off = true);
+        for crash in self.nodes.values_mut().filter_map(|node| node.pending_crash.as_mut()) {
+            crash.is_called_off = true;
+        }
     }
 
     /// Returns whether a fault has removed synced data from this server's disk, or prevented a sync.

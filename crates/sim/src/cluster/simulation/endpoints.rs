@@ -71,7 +71,7 @@ impl SimulatedCluster {
         let message = MessageName { number, from: client, to: server, kind: payload.kind() };
         self.record_outside(message, &payload, MessageEnd::Departure, workload)?;
         if self.is_caller(client) {
-            self.conduct.note_request((client, server), body);
+            self.conduct.note_request(client, server, body);
         }
         self.send((client, server), number, payload)
     }
@@ -109,7 +109,7 @@ impl SimulatedCluster {
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
         })?;
         if let Some(inbox) = self.endpoints.inboxes.get_mut(&to) {
-            self.conduct.note_answer((from, to), &body);
+            self.conduct.note_answer(from, to, &body);
             inbox.push((from, body));
             return Ok(());
         }

@@ -356,7 +356,8 @@ impl SimulatedCluster {
     /// The exit status does not matter, because programs have different ones for a full disk.
     pub(super) fn exit_by_itself(
         &mut self,
-        (name, state): (NodeName, NodeState),
+        name: NodeName,
+        state: NodeState,
         received: Option<u64>,
         error: ProtocolError,
     ) -> Result<(), RunError> {
@@ -368,8 +369,7 @@ impl SimulatedCluster {
         };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
         let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
-        let is_program = !matches!(self.program_of(name), Some(ServerProgram::Protocol(_)));
-        let how = is_program.then_some(how);
+        let how = if node.program.spec().is_some() { Some(how) } else { None };
         self.end_node(name, Death::Refused, Some(DiskExit { cause, how, stderr_line, received }))
     }
 
@@ -399,7 +399,9 @@ impl SimulatedCluster {
         node.status = ReportedStatus::default();
         let pause = node.pause.take().and_then(|pause| unused_pause(pause, name));
         let unused_faults = unused_fault.map(|fault| fault.of(name)).into_iter().chain(pause).collect();
-        std::mem::take(&mut node.timers).into_values().for_each(|key| self.queue.remove(key));
+        for key in std::mem::take(&mut node.timers).into_values() {
+            self.queue.remove(key);
+        }
         // The end of a program was recorded when it happened.
         if death != Death::Ended {
             self.record(Event::Node(
@@ -440,8 +442,8 @@ impl SimulatedCluster {
     pub fn confirm_starts(&mut self) -> Result<Vec<NodeName>, RunError> {
         let mut silent = Vec::new();
         for name in self.unready_nodes() {
-            let confirmed = self.node(name).control().real_time().map_or(Ok(true), |program| program.confirm_start());
-            if !confirmed.map_err(|error| self.node_failure(name, error))? {
+            let Some(program) = self.node(name).control().real_time() else { continue };
+            if !program.confirm_start().map_err(|error| self.node_failure(name, error))? {
                 silent.push(name);
             }
         }
@@ -460,14 +462,18 @@ impl SimulatedCluster {
             node.disk.check_lengths().map_err(|error| self.disk_failure(name, error))?;
         }
         // All nodes are asked to exit before the first is waited for, so that they exit at the same time.
-        self.nodes.values_mut().filter_map(|node| node.host.as_mut()).for_each(|host| host.close());
+        for host in self.nodes.values_mut().filter_map(|node| node.host.as_mut()) {
+            host.close();
+        }
         // The first failure fails the run, and the remaining nodes are killed when they are dropped. So many nodes that
         // do not exit take no longer than one.
         for name in self.node_names() {
             if let Some(Err(error)) = self.node(name).host.as_mut().map(|host| host.wait()) {
                 return Err(self.node_failure(name, error));
             }
-            self.node(name).host.take().into_iter().for_each(|host| host.retire());
+            if let Some(host) = self.node(name).host.take() {
+                host.retire();
+            }
         }
         Ok(())
     }

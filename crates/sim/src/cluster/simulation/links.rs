@@ -37,7 +37,9 @@ impl SimulatedCluster {
             let held = self.held.take(link, |_| true);
             let stopped = held.len() as u64 + in_flight.get(&link).copied().unwrap_or(0);
             changed += usize::from(self.switch.cut(link, LinkCut { id, layer, stopped }));
-            held.iter().try_for_each(|held| self.lose(&held.message, LossReason::Cut))?;
+            for held in &held {
+                self.lose(&held.message, LossReason::Cut)?;
+            }
         }
         Ok(changed)
     }

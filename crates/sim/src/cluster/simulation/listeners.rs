@@ -39,8 +39,10 @@ impl SimulatedCluster {
     /// # Errors
     /// A node that has not answered does.
     pub fn refuse_listeners(&self) -> Result<(), RunError> {
-        let listening = self.unready_nodes().into_iter().find(|name| self.listener(*name).is_some());
-        listening.map_or(Ok(()), |name| Err(self.node_failure(name, ProtocolError::InitUnanswered)))
+        match self.unready_nodes().into_iter().find(|name| self.listener(*name).is_some()) {
+            Some(name) => Err(self.node_failure(name, ProtocolError::InitUnanswered)),
+            None => Ok(()),
+        }
     }
 
     /// Polls the programs in real time that have not answered `init` for listening sockets.
@@ -49,9 +51,8 @@ impl SimulatedCluster {
     /// A program listens instead of reading `init`.
     pub fn poll_listeners(&mut self) -> Result<(), RunError> {
         for name in self.unready_nodes() {
-            let program = self.node(name).control().real_time();
-            let polled = program.map_or(Ok(()), |program| program.poll_listener());
-            polled.map_err(|error| self.node_failure(name, error))?;
+            let Some(program) = self.node(name).control().real_time() else { continue };
+            program.poll_listener().map_err(|error| self.node_failure(name, error))?;
         }
         Ok(())
     }

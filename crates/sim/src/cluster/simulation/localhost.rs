@@ -28,7 +28,9 @@ impl SimulatedCluster {
     pub(super) fn note_port_changes(&mut self, name: NodeName) {
         if self.ports.has(name) {
             let changes = self.node(name).control().sockets().expect("it is supervised").take_port_changes();
-            changes.into_iter().for_each(|change| self.ports.record(change, self.now));
+            for change in changes {
+                self.ports.record(change, self.now);
+            }
         }
     }
 
@@ -54,14 +56,20 @@ impl SimulatedCluster {
         let incarnation = self.node(name).incarnation;
         let again = self.orphans.adopt((name, incarnation), &packets, self.now);
         self.queue.add_retransmission(again, name, incarnation);
-        packets.into_iter().try_for_each(|packet| self.send_for_dead(name, packet))
+        for packet in packets {
+            self.send_for_dead(name, packet)?;
+        }
+        Ok(())
     }
 
     /// Sends those of them again that have not been acknowledged.
     pub(super) fn retransmit_last_packets(&mut self, name: NodeName, incarnation: Incarnation) -> Result<(), RunError> {
         let Some((packets, again)) = self.orphans.retransmit((name, incarnation), self.now) else { return Ok(()) };
         self.queue.add_retransmission(again, name, incarnation);
-        packets.into_iter().try_for_each(|packet| self.send_for_dead(name, packet))
+        for packet in packets {
+            self.send_for_dead(name, packet)?;
+        }
+        Ok(())
     }
 
     /// Returns whether anyone is there to take a message: the incarnation that it was sent to, or the shared machine.
@@ -74,8 +82,11 @@ impl SimulatedCluster {
     /// Answers a message that has arrived, if it is for a dead node or one of its connections. Returns whether it is.
     pub(super) fn answer_for_dead(&mut self, message: &MessageDue) -> Result<bool, RunError> {
         let Some(segment) = message.ip_packet().and_then(Segment::parse) else { return Ok(false) };
-        let rejection = (!self.is_alive(message.to)).then(|| MachineAnswer::rejecting(&segment));
-        let Some(answer) = self.orphans.answer(&segment, self.now).or(rejection) else { return Ok(false) };
+        let answer = match self.orphans.answer(&segment, self.now) {
+            Some(answer) => answer,
+            None if self.is_alive(message.to) => return Ok(false),
+            None => MachineAnswer::rejecting(&segment),
+        };
         self.record_outside(message.name(), &message.payload, MessageEnd::Arrival, None)?;
         if let MachineAnswer::Packet(bytes) = answer {
             let kind = message.payload.kind().to_owned();

@@ -30,11 +30,14 @@ impl SimulatedCluster {
     /// Sends a message from one node to another, or to a member that was never started.
     pub(super) fn send(&mut self, (from, to): LinkEnds, number: u64, payload: Payload) -> Result<(), RunError> {
         let message = self.new_message((from, to), number, payload);
-        message.ip_packet().into_iter().for_each(|packet| self.orphans.note_sent(packet));
-        match self.segments_of(&message)? {
-            Some(segments) => segments.into_iter().try_for_each(|segment| self.send_message(segment)),
-            None => self.send_message(message),
+        if let Some(packet) = message.ip_packet() {
+            self.orphans.note_sent(packet);
         }
+        let Some(segments) = self.segments_of(&message)? else { return self.send_message(message) };
+        for segment in segments {
+            self.send_message(segment)?;
+        }
+        Ok(())
     }
 
     /// Returns a message for the present incarnation of its recipient.
@@ -66,7 +69,10 @@ impl SimulatedCluster {
         }
         if let Some(packet) = message.ip_packet().filter(|packet| self.open_connections.is_stray(packet)) {
             self.lose(&message, LossReason::Reset)?;
-            return self.open_connections.reply_to_stray(packet).map_or(Ok(()), |reset| self.inject_reset(reset));
+            if let Some(reset) = self.open_connections.reply_to_stray(packet) {
+                self.inject_reset(reset)?;
+            }
+            return Ok(());
         }
         // A message to a dead node is lost at once. On a slow link it would otherwise delay messages to the next
         // incarnation of the recipient. A cut is the reason of the loss if there is one, so that the cut counts as
@@ -124,7 +130,9 @@ impl SimulatedCluster {
                     return self.arrive(message);
                 }
                 self.queue.add_message(arrival.at, message);
-                copy.into_iter().for_each(|(at, copy)| self.queue.add_message(at, copy));
+                if let Some((at, copy)) = copy {
+                    self.queue.add_message(at, copy);
+                }
                 Ok(())
             }
         }
@@ -136,10 +144,14 @@ impl SimulatedCluster {
         if self.trace.wants_measures() {
             self.trace.measure(self.now, Measure::Packet { bytes, fate });
         }
-        match (Segment::parse(bytes).filter(|_| message.origin == MessageOrigin::Node), fate) {
-            (Some(segment), PacketFate::Sent(link)) => self.open_connections.note_sent(link, &segment),
-            (Some(segment), PacketFate::Arrived) => self.open_connections.note_arrived(&segment),
-            (Some(_), PacketFate::Lost(_)) | (None, _) => {}
+        if message.origin == MessageOrigin::Node
+            && let Some(segment) = Segment::parse(bytes)
+        {
+            match fate {
+                PacketFate::Sent(link) => self.open_connections.note_sent(link, &segment),
+                PacketFate::Arrived => self.open_connections.note_arrived(&segment),
+                PacketFate::Lost(_) => {}
+            }
         }
         // In real time the trace has no packets, and so no connections either.
         if matches!(message.payload, Payload::Packet(_)) {
@@ -150,7 +162,10 @@ impl SimulatedCluster {
             PacketFate::Arrived => self.connections.note_arrived(bytes),
             PacketFate::Lost(_) => None,
         };
-        change.map_or(Ok(()), |(connection, event)| self.record(Event::Connection(connection, event)))
+        if let Some((connection, event)) = change {
+            self.record(Event::Connection(connection, event))?;
+        }
+        Ok(())
     }
 
     /// Returns a new number for a message that is not among the outputs of a step. Those get theirs in `steps.rs`.
@@ -160,7 +175,10 @@ impl SimulatedCluster {
     }
 
     fn record_arrival(&mut self, message: &MessageDue, arrival: Arrival) -> Result<(), RunError> {
-        arrival.event.map_or(Ok(()), |event| self.record_message(message, event))
+        if let Some(event) = arrival.event {
+            self.record_message(message, event)?;
+        }
+        Ok(())
     }
 
     /// Handles a message that has reached the end of its link: it is delivered, lost or held.
@@ -182,7 +200,9 @@ impl SimulatedCluster {
         if let Payload::Packet(packet) = payload {
             self.count_step()?;
             self.note_packet(&message, PacketFate::Arrived)?;
-            self.node(to).control().device().into_iter().for_each(|program| program.take_packet(&packet.bytes));
+            if let Some(program) = self.node(to).control().device() {
+                program.take_packet(&packet.bytes);
+            }
             return Ok(());
         }
         // The recipient sees the node in whose name the message was sent, which may be another one than the sender.
@@ -198,7 +218,7 @@ impl SimulatedCluster {
         if self.answer_for_dead(&message)? {
             return Ok(());
         }
-        self.conduct.note_received((speaker, to), payload.kind());
+        self.conduct.note_received(speaker, to, payload.kind());
         self.step_at(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
         self.operations.note_taken(from, to);
         Ok(())
@@ -263,9 +283,14 @@ impl SimulatedCluster {
     #[must_use]
     pub fn flood(&self) -> Option<String> {
         let count = self.queue.message_count();
+        if count < FLOOD {
+            return None;
+        }
         let mut types: BTreeMap<&str, u64> = BTreeMap::new();
-        self.queue.messages().for_each(|message| *types.entry(message.payload.kind()).or_default() += 1);
-        let (kind, most) = types.into_iter().max_by_key(|(_, count)| *count).filter(|_| count >= FLOOD)?;
+        for message in self.queue.messages() {
+            *types.entry(message.payload.kind()).or_default() += 1;
+        }
+        let (kind, most) = types.into_iter().max_by_key(|(_, count)| *count)?;
         let now = self.now;
         Some(format!(
             "at {now} s, {count} messages are in flight, {most} of them `{kind}`; are the servers forwarding it in an \

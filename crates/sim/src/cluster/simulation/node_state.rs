@@ -1,7 +1,7 @@
 //! Shows what the future of a node depends on, to a search that has to recognize a state which it has seen before.
 
 use std::any::Any;
-use std::hash::{Hash, Hasher};
+use std::hash::{Hash as _, Hasher};
 
 use splitbrain_core::base::{NodeName, Span};
 
@@ -25,7 +25,9 @@ impl SimulatedCluster {
     pub fn hash_surroundings(&self, name: NodeName, hasher: &mut impl Hasher) {
         let Some(node) = self.nodes.get(name) else { return };
         (node.incarnation.0, node.clock.reading(self.now).0, node.timers.len()).hash(hasher);
-        node.timers.iter().for_each(|(id, key)| (id, key.at().0).hash(hasher));
+        for (id, key) in &node.timers {
+            (id, key.at().0).hash(hasher);
+        }
         node.disk.hash_contents(hasher);
     }
 }

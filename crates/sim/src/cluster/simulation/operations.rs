@@ -65,7 +65,9 @@ impl Operations {
     /// If the message was held until its operation had ended, the copy counts for the next operation. Then the history
     /// can only claim less than is true.
     pub fn note_copy(&mut self, from: NodeName, kind: &str) {
-        self.requests(from, kind).into_iter().for_each(|requests| requests.count += 1);
+        if let Some(requests) = self.requests(from, kind) {
+            requests.count += 1;
+        }
     }
 
     /// Records that a node has handled a message. If that has ended the operation of a client, the sender is the server

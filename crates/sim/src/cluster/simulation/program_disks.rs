@@ -60,10 +60,9 @@ impl SimulatedCluster {
 
     /// Records that a server has started with a simulated disk.
     pub(super) fn begin_disk(&mut self, name: NodeName) -> Result<(), RunError> {
-        self.crashes_at_calls
-            .iter_mut()
-            .filter(|crash| crash.server == name)
-            .for_each(|crash| crash.keeps_server_down = false);
+        for crash in self.crashes_at_calls.iter_mut().filter(|crash| crash.server == name) {
+            crash.keeps_server_down = false;
+        }
         let node = self.node(name);
         if !node.capabilities().supervisor {
             node.disk.note_setup(None);

@@ -11,7 +11,7 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::cluster::disk::NodeState;
-use crate::cluster::hosts::{ProgramEnd, ReadinessSigns};
+use crate::cluster::hosts::{HostedProcess, ProgramEnd, ReadinessSigns};
 use crate::cluster::run_error::RunError;
 use crate::cluster::runtime::Runtime;
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode};
@@ -81,7 +81,7 @@ impl SimulatedCluster {
         if let Some(reason) = self.interruption.early_end() {
             return Err(reason);
         }
-        if let Some(full) = self.host(name).and_then(|host| host.process()?.full_disk()) {
+        if let Some(full) = self.process(name).and_then(HostedProcess::full_disk) {
             return Err(full.into());
         }
         let crash = self.shutdown_crash(name, end);
@@ -107,12 +107,13 @@ impl SimulatedCluster {
         let is_awaited = self.watches.note_death(name);
         let is_surprise = !is_expected && !is_awaited;
         let has_disk = self.has_program_disk(name);
-        let cause = (is_surprise && has_disk).then(|| self.node(name).disk.exit_cause(NodeState::Running)).flatten();
+        let cause = if is_surprise && has_disk { self.node(name).disk.exit_cause(NodeState::Running) } else { None };
         let stderr_line = log.last().cloned().unwrap_or_default();
         let disk_exit = cause.map(|cause| DiskExit { cause, how: Some(end.how.clone()), stderr_line, received: None });
         let failure =
             if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
-        let surprise = (is_surprise && disk_exit.is_none()).then(|| failure(name, end.how.clone(), log));
+        let surprise =
+            if is_surprise && disk_exit.is_none() { Some(failure(name, end.how.clone(), log)) } else { None };
         self.exits.push(NodeExit { disk_exit, surprise: crash.or(surprise), ..NodeExit::of(name) });
         Ok(())
     }

@@ -194,7 +194,7 @@ impl SimulatedCluster {
             }
             self.note_stalls(name, stalls)?;
             self.note_disk_calls(name)?;
-            return self.exit_by_itself((name, state), received, error);
+            return self.exit_by_itself(name, state, received, error);
         }
         if state == NodeState::Starting {
             self.node(name).disk.accept_contents();
@@ -202,7 +202,7 @@ impl SimulatedCluster {
         if self.trace.wants_servers() && name.is_server() {
             self.show_step(name, &output);
         }
-        let result = self.apply_step((name, state), received, &mut output);
+        let result = self.apply_step(name, state, received, &mut output);
         self.step_output = Some(output);
         self.assert_invariants();
         result?;
@@ -223,7 +223,7 @@ impl SimulatedCluster {
         for observation in supervisor.take_observations() {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
-                Observation::Assertion(report) => self.assertions.note((name, self.now), report),
+                Observation::Assertion(report) => self.assertions.note(name, self.now, report),
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
@@ -287,7 +287,8 @@ impl SimulatedCluster {
     /// Records a step, and carries out its outputs up to the crash that happens within them, if there is one.
     fn apply_step(
         &mut self,
-        (name, state): (NodeName, NodeState),
+        name: NodeName,
+        state: NodeState,
         received: Option<u64>,
         output: &mut StepOutput,
     ) -> Result<(), RunError> {
@@ -331,7 +332,10 @@ impl SimulatedCluster {
             }
         }
         output.effects = effects;
-        crash.map_or(Ok(()), |(outputs, place)| self.die(name, Death::CrashedAfter { outputs, place }))
+        if let Some((outputs, place)) = crash {
+            self.die(name, Death::CrashedAfter { outputs, place })?;
+        }
+        Ok(())
     }
 
     /// Returns when each output of a step happens, as
@@ -342,7 +346,9 @@ impl SimulatedCluster {
         let node = self.node(name);
         let incarnation = node.incarnation;
         let due = node.disk.due_times(now, effects);
-        due.iter().flatten().for_each(|at| self.queue.add_disk(*at, name, incarnation));
+        for at in due.iter().flatten() {
+            self.queue.add_disk(*at, name, incarnation);
+        }
         due
     }
 
@@ -378,15 +384,11 @@ impl SimulatedCluster {
                 self.show_sync(name);
             }
             DelayedEffect::Effect(effect, message) => {
-                self.apply_effect(name, message, effect, || {
-                    Quoted::new(
-                        b"(an input that was delayed by the slow \
-                    disk)",
-                    )
-                })?;
+                let line = || Quoted::new(b"(an input that was delayed by the slow disk)");
+                self.apply_effect(name, message, effect, line)?;
             }
         }
-        crash.map_or(Ok(()), |_| self.die(name, Death::CrashedWaiting))
+        if crash.is_some() { self.die(name, Death::CrashedWaiting) } else { Ok(()) }
     }
 
     /// Carries out one output. `message` is its number, if it is a message. `line` quotes the output for the error
@@ -413,10 +415,10 @@ impl SimulatedCluster {
                 if self.endpoints.forbidden_services.contains(&to) {
                     return Err(self.node_failure(name, LineProblem::ForbiddenService(to).of(line())));
                 }
-                if let Some(source) = self.conduct.wrong_source((name, to), &payload) {
+                if let Some(source) = self.conduct.wrong_source(name, to, &payload) {
                     return Err(self.node_failure(name, LineProblem::WrongSource(source).of(line())));
                 }
-                self.conduct.note_sent(self.now, (name, to), payload.kind());
+                self.conduct.note_sent(self.now, name, to, payload.kind());
                 self.send((name, to), message, payload)
             }
             NodeOutput::Disk(output) => {

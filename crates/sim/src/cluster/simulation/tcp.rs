@@ -30,7 +30,9 @@ impl SimulatedCluster {
         let mut resets = self.open_connections.reset(&links.iter().copied().collect());
         resets.retain(|reset| self.is_alive(reset.link.1));
         let has_any = !resets.is_empty();
-        resets.into_iter().try_for_each(|reset| self.inject_reset(reset))?;
+        for reset in resets {
+            self.inject_reset(reset)?;
+        }
         Ok(has_any)
     }
 
@@ -52,8 +54,11 @@ impl SimulatedCluster {
     /// Returns the segments of a supervised node's TCP packet, if it exceeds the MTU and its link has a rate. The first
     /// segment keeps the number of the message. In real time, the sender's device splits packets.
     pub(super) fn segments_of(&mut self, message: &MessageDue) -> Result<Option<Vec<MessageDue>>, RunError> {
-        let packet = message.decoded_packet.as_ref().filter(|_| self.switch.has_rate(message.link()));
-        let Some(segments) = packet.and_then(|packet| split_into_segments(packet)) else { return Ok(None) };
+        let Some(packet) = &message.decoded_packet else { return Ok(None) };
+        if !self.switch.has_rate(message.link()) {
+            return Ok(None);
+        }
+        let Some(segments) = split_into_segments(packet) else { return Ok(None) };
         let (second, count) = (self.numbers.message + 1, segments.len() as u64);
         self.numbers.message += count - 1;
         self.record_message(message, MessageEvent::Split { second, count })?;

@@ -53,14 +53,16 @@ impl SimulatedCluster {
         let deadline = node.clock.reading(set_at) + after;
         let timer = TimerDue { node: name, id: id.clone(), set_at, after, deadline };
         let key = self.queue.add_timer(node.clock.due_time(deadline, set_at), timer);
-        let replaced = node.timers.insert(id, key);
-        replaced.into_iter().for_each(|key| self.queue.remove(key));
+        if let Some(replaced) = node.timers.insert(id, key) {
+            self.queue.remove(replaced);
+        }
     }
 
     /// Cancels a timer of a node, if it is set.
     pub(super) fn cancel_timer(&mut self, name: NodeName, id: &str) {
-        let cancelled = self.node(name).timers.remove(id);
-        cancelled.into_iter().for_each(|key| self.queue.remove(key));
+        if let Some(key) = self.node(name).timers.remove(id) {
+            self.queue.remove(key);
+        }
     }
 
     /// Records that a timer has become due, if its node's clock has made it early or late.

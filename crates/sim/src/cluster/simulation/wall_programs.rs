@@ -68,7 +68,10 @@ impl SimulatedCluster {
             Payload::Packet(packet) if self.switch.picks_messages(link) => {
                 let device = self.node(link.0).control().device();
                 let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.segment(packet));
-                parts.into_iter().try_for_each(|part| self.send(link, 0, Payload::packet(part)))
+                for part in parts {
+                    self.send(link, 0, Payload::packet(part))?;
+                }
+                Ok(())
             }
             _ => self.send(link, 0, payload),
         }

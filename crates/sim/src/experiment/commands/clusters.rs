@@ -149,9 +149,10 @@ impl Command for StartNodes {
         let servers: Vec<_> = self.count.clone().map(NodeName::node).collect();
         experiment.servers.extend(&servers);
         experiment.cluster.prepare(&servers, &experiment.settings.server_program)?;
-        servers
-            .into_iter()
-            .try_for_each(|server| experiment.start(server).and_then(|()| await_consoles(experiment)))?;
+        for server in servers {
+            experiment.start(server)?;
+            await_consoles(experiment)?;
+        }
         await_beginnings(experiment, None)
     }
 

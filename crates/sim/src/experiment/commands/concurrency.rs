@@ -246,7 +246,9 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
         }
     }
     at_nodes.sort_by_key(|(_, started)| started.tickets.first().map(|(_, ticket)| *ticket));
-    at_nodes.into_iter().try_for_each(|(name, started)| end_unawaited(experiment, &name, &started))?;
+    for (name, started) in at_nodes {
+        end_unawaited(experiment, &name, &started)?;
+    }
     experiment.set_current(None);
     Ok(())
 }
@@ -259,7 +261,7 @@ fn end_unawaited(experiment: &mut Experiment, name: &str, started: &StartedComma
         if !ended.output.is_empty() {
             experiment.warn(&RunWarning::OutputNotAwaited(name.to_owned(), node))?;
         }
-        report_failure(experiment, (node, started), &ended)?;
+        report_failure(experiment, node, started, &ended)?;
     }
     Ok(())
 }

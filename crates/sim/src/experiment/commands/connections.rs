@@ -40,7 +40,7 @@ impl Command for BreakConnection {
             Some(client) => experiment.servers_of(client).contains(&link.server),
             None => was_open,
         };
-        if let Some(client) = link.client.filter(|_| was_connected) {
+        if was_connected && let Some(client) = link.client {
             experiment.client_links.disconnect(client, link.server, experiment.consistency());
             experiment.send_servers(client)?;
             // The client has lost a server, so the command had an effect even if it stops no message.
@@ -88,7 +88,7 @@ impl Command for CreateConnection {
             // Between two servers or two clients there is only the link, so `was_cut` decides.
             None => true,
         };
-        if let Some(client) = link.client.filter(|_| !was_connected) {
+        if !was_connected && let Some(client) = link.client {
             experiment.client_links.connect(client, link.server, experiment.consistency());
             experiment.send_servers(client)?;
         }

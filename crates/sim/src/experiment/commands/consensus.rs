@@ -10,7 +10,7 @@ use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, argumen
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::servers::inspect_or_refuse;
-use crate::experiment::printing::print_each;
+use crate::experiment::printing::{print_each, print_lines};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 
@@ -133,15 +133,16 @@ impl Command for PrintRole {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
             match experiment.cluster.reported_status(server) {
                 ReportedStatus { role: Some(role), term, queued } => {
                     let (term, queued) = (term.unwrap_or(0), queued.unwrap_or(0));
                     experiment.print(&format!("{margin}{}", printed::role(role, term, queued)))
                 }
-                ReportedStatus { role: None, .. } => experiment.refuse(&match experiment.cluster.is_alive(server) {
-                    true => RunWarning::RoleNotReported(server),
-                    false => RunWarning::RoleOfDead(server),
+                ReportedStatus { role: None, .. } => experiment.refuse(&if experiment.cluster.is_alive(server) {
+                    RunWarning::RoleNotReported(server)
+                } else {
+                    RunWarning::RoleOfDead(server)
                 }),
             }
         })
@@ -185,9 +186,9 @@ impl Command for PrintLog {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
             let log = inspect_or_refuse(experiment, server, "log", SimulatedCluster::inspect_log)?;
-            log.iter().flatten().try_for_each(|entry| experiment.print(&format!("{margin}{entry}")))
+            print_lines(experiment, margin, log.iter().flatten())
         })
     }
 
@@ -225,9 +226,9 @@ impl Command for PrintQueue {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
             let queue = inspect_or_refuse(experiment, server, "queue", SimulatedCluster::inspect_queue)?;
-            queue.iter().flatten().try_for_each(|request| experiment.print(&format!("{margin}{request}")))
+            print_lines(experiment, margin, queue.iter().flatten())
         })
     }
 

@@ -43,7 +43,9 @@ impl Command for TypeLine {
         experiment.recheck_outputs()?;
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::runs_program)? {
             // Even if the line is dropped, earlier output must not count as its response.
-            experiment.cluster.console_output(node)?.into_iter().for_each(ConsoleOutput::note_own_line);
+            if let Some(output) = experiment.cluster.console_output(node)? {
+                output.note_own_line();
+            }
             if !experiment.cluster.runs_program(node) {
                 experiment.refuse(&RunWarning::InputForExited(node))?;
             } else if experiment.cluster.is_paused(node) {
@@ -69,8 +71,10 @@ impl Command for TypeLine {
 /// must not print it, time passes until one does.
 pub fn check_output(
     experiment: &mut Experiment,
-    (nodes, wanted): (&[NodeName], &WantedOutput),
-    (sense, deadline): (ClaimSense, Option<Time>),
+    nodes: &[NodeName],
+    wanted: &WantedOutput,
+    sense: ClaimSense,
+    deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     // Old output must not satisfy a check, but must not hide a forbidden text either.
     let view = match sense {
@@ -78,7 +82,7 @@ pub fn check_output(
         ClaimSense::HoldsNot => ConsoleOutput::all,
     };
     let mut searches = vec![OutputSearch::default(); nodes.len()];
-    let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
+    let result = await_each(experiment, nodes, sense, deadline, |cluster, index| {
         Ok(cluster.console_output(nodes[index])?.map(|output| searches[index].proceed(view(output), wanted)))
     })?;
     for node in nodes {
@@ -110,7 +114,11 @@ pub fn check_output(
         Some(output) if holds == Some(true) => CheckResult { holds, ..describe_match(node, view(output), wanted) },
         Some(output) => {
             let mut result = CheckResult { holds, ..describe_output(node, view(output)) };
-            result.found += advice(output, wanted, deadline).filter(|_| holds.is_some()).unwrap_or_default();
+            if holds.is_some()
+                && let Some(advice) = advice(output, wanted, deadline)
+            {
+                result.found += advice;
+            }
             result
         }
         None => CheckResult::unknown(format!("that {node} runs no program; `client=` on the `run` line gives it one")),
@@ -162,17 +170,20 @@ fn too_much_output(node: NodeName) -> CheckResult {
 pub fn check_equal_outputs(
     experiment: &mut Experiment,
     servers: &[NodeName],
-    (sense, deadline): (ClaimSense, Option<Time>),
+    sense: ClaimSense,
+    deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     let (wanted, mut result) = (Some(sense == ClaimSense::Holds), CheckResult::unknown("fewer than two servers"));
     if servers.len() > 1 {
-        await_each(experiment, &servers[..1], (ClaimSense::Holds, deadline), |cluster, _| {
+        await_each(experiment, &servers[..1], ClaimSense::Holds, deadline, |cluster, _| {
             result = compare_outputs(cluster, servers)?;
             Ok(Some(result.holds == wanted))
         })?;
     }
     for server in servers {
-        experiment.cluster.console_output(*server)?.into_iter().for_each(ConsoleOutput::note_check);
+        if let Some(output) = experiment.cluster.console_output(*server)? {
+            output.note_check();
+        }
     }
     if result.holds == wanted && sense == ClaimSense::Holds {
         experiment.watch_outputs(servers)?;
@@ -254,12 +265,13 @@ fn complete_lines(text: &str) -> &str {
 pub fn check_exit(
     experiment: &mut Experiment,
     nodes: &[NodeName],
-    (sense, deadline): (ClaimSense, Option<Time>),
+    sense: ClaimSense,
+    deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     // This check reports the exits, in either sense.
     experiment.held_exits.retain(|held| !nodes.contains(&held.node));
     let before: Vec<_> = nodes.iter().map(|node| experiment.cluster.expect_program_end(*node, true)).collect();
-    let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
+    let result = await_each(experiment, nodes, sense, deadline, |cluster, index| {
         let has_exited = cluster.last_death(nodes[index]).is_some_and(|(death, _)| death == Death::Ended);
         Ok(if cluster.runs_program(nodes[index]) { Some(false) } else { has_exited.then_some(true) })
     });
@@ -285,7 +297,8 @@ fn passed(nodes: &[NodeName], sense: ClaimSense) -> CheckResult {
 fn await_each(
     experiment: &mut Experiment,
     nodes: &[NodeName],
-    (sense, deadline): (ClaimSense, Option<Time>),
+    sense: ClaimSense,
+    deadline: Option<Time>,
     mut holds: impl FnMut(&mut SimulatedCluster, usize) -> Result<Option<bool>, RunError>,
 ) -> Result<Option<(NodeName, Option<bool>)>, RunError> {
     /// In real time a program prints without an event.

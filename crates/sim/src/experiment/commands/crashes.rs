@@ -94,9 +94,8 @@ impl Command for Crash {
             return call_off_crashes(experiment, statement, &self.servers);
         }
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            let at_call = matches!(self.point, Some(CrashOrder::AtCall(_)))
-                .then(|| experiment.cluster.take_crash_at_call(server))
-                .flatten();
+            let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+            let at_call = if is_at_call { experiment.cluster.take_crash_at_call(server) } else { None };
             if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
                 if actual != call {
                     experiment.warn(&RunWarning::CallPassed(server, call))?;
@@ -111,7 +110,9 @@ impl Command for Crash {
                 let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
                 experiment.warn_of_unused(replaced)?;
             } else {
-                at_call.map_or(Ok(()), |crash| note_missed_call(experiment, crash))?;
+                if let Some(crash) = at_call {
+                    note_missed_call(experiment, crash)?;
+                }
                 if experiment.cluster.has_program_disk(server) && experiment.cluster.disk_calls(server) == 0 {
                     experiment.warn(&RunWarning::NoDiskCalls(server))?;
                 }
@@ -144,11 +145,14 @@ impl Command for Crash {
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
-        (is_at_call && !matches!(self.servers[..], [Target::Node(_)])).then(|| {
+        if !is_at_call || matches!(self.servers[..], [Target::Node(_)]) {
+            return None;
+        }
+        Some(
             Diagnostic::new("`at call` needs exactly one server, by its name", place)
                 .label("the server must be known before the run begins")
-                .help("for a role or several servers, use `after N calls`")
-        })
+                .help("for a role or several servers, use `after N calls`"),
+        )
     }
 }
 

@@ -85,7 +85,7 @@ impl Command for SetDelay {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), UnchangedLink::Same, LinkFault::Delay(self.link_delay()))
+        set_fault(experiment, statement, &self.messages, UnchangedLink::Same, LinkFault::Delay(self.link_delay()))
     }
 
     fn prepare(&self, settings: &mut Settings) {
@@ -116,7 +116,7 @@ impl Command for SetRate {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let id = experiment.fault_id(statement);
         let rule = FaultRule { fault: LinkFault::Rate(self.rate), filter: MessageFilter::everything() };
-        change_links(experiment, (statement, &self.links), UnchangedLink::WithoutRate, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::WithoutRate, |cluster, links| {
             cluster.set_link_fault(links, id, &rule)
         })
     }

@@ -98,7 +98,7 @@ impl Command for Disk {
             } else {
                 let (cluster, line) = (&mut experiment.cluster, statement.place.line);
                 let unused = match &self.file {
-                    Some(file) => cluster.set_file_fault(server, (fault, &FilePattern(file.clone())), line)?,
+                    Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
                     None => cluster.set_disk_fault(server, fault, line)?,
                 };
                 experiment.warn_of_unused(unused)?;
@@ -125,11 +125,14 @@ impl Command for Disk {
             || file.starts_with('/')
             || file.contains("{data}")
             || file.split('/').any(|name| name == "..");
-        is_outside.then(|| {
+        if !is_outside {
+            return None;
+        }
+        Some(
             Diagnostic::new("`in` needs a path relative to the data directory", place)
                 .label("in this command")
-                .help("write a path such as \"wal/*.log\", without `{data}`, `..` or a leading `/`")
-        })
+                .help("write a path such as \"wal/*.log\", without `{data}`, `..` or a leading `/`"),
+        )
     }
 }
 

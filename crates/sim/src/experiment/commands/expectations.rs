@@ -89,7 +89,7 @@ impl Command for Expect {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        expect(experiment, statement, &self.that, (self.time, self.message.as_deref()))
+        expect(experiment, statement, &self.that, self.time, self.message.as_deref())
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -171,22 +171,23 @@ pub fn expect(
     experiment: &mut Experiment,
     statement: &Statement,
     expectation: &Expectation,
-    (within, message): (Option<Span>, Option<&str>),
+    within: Option<Span>,
+    message: Option<&str>,
 ) -> Result<(), RunError> {
     let Expectation { sense, claim } = expectation;
     let wanted = *sense == ClaimSense::Holds;
     let deadline = within.map(|within| experiment.cluster.now() + within);
     let result = match claim {
-        Claim::Get { client, key, value } => await_value(experiment, (client.name, key, value), wanted, deadline)?,
+        Claim::Get { client, key, value } => await_value(experiment, client.name, key, value, wanted, deadline)?,
         Claim::Exec { nodes, command: (_, words), wanted: output } => {
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::is_alive)?;
-            await_outputs(experiment, (&nodes, words, output), wanted, deadline)?
+            await_outputs(experiment, &nodes, words, output, wanted, deadline)?
         }
         Claim::Output(nodes, output) => {
             // A dead server prints nothing more, but what it has printed still counts against it.
             let is_eligible = |cluster: &SimulatedCluster, node| !wanted || cluster.runs_program(node);
             let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
-            check_output(experiment, (&nodes, output), (*sense, deadline))?
+            check_output(experiment, &nodes, output, *sense, deadline)?
         }
         Claim::OutputsEqual(targets) => {
             let mut servers = resolve_targets(experiment, statement, targets, SimulatedCluster::runs_program)?;
@@ -194,15 +195,15 @@ pub fn expect(
                 servers = experiment.servers();
                 servers.retain(|server| experiment.cluster.runs_program(*server));
             }
-            check_equal_outputs(experiment, &servers, (*sense, deadline))?
+            check_equal_outputs(experiment, &servers, *sense, deadline)?
         }
         Claim::Exit(nodes) => {
             let nodes = resolve_targets(experiment, statement, nodes, |_, _| true)?;
-            check_exit(experiment, &nodes, (*sense, deadline))?
+            check_exit(experiment, &nodes, *sense, deadline)?
         }
         claim => {
             let servers = servers_of_claim(experiment, statement, claim)?;
-            if await_claim(experiment, (claim, servers.as_deref()), wanted, deadline)? {
+            if await_claim(experiment, claim, servers.as_deref(), wanted, deadline)? {
                 // The script expects that this operation has no answer, so the end of the run does not report it.
                 if let (Claim::Answered(name), ClaimSense::HoldsNot) = (claim, sense) {
                     experiment.operations.expected_unanswered.insert(name.clone());
@@ -244,10 +245,7 @@ pub fn expect_failure(experiment: &mut Experiment, command: &Statement) -> Resul
     // Taken even after an error, because later commands need not fail.
     let expected = experiment.reports.expected_failure.take().expect("set above");
     result?;
-    match expected.has_failed {
-        true => Ok(()),
-        false => experiment.report_finding(&describe_success(command, expected)),
-    }
+    if expected.has_failed { Ok(()) } else { experiment.report_finding(&describe_success(command, expected)) }
 }
 
 /// Returns the finding that a command did not fail, with its output.
@@ -277,7 +275,8 @@ fn servers_of_claim(
 /// Returns whether the claim had the wanted result before `deadline`.
 fn await_claim(
     experiment: &mut Experiment,
-    (claim, servers): (&Claim, Option<&[NodeName]>),
+    claim: &Claim,
+    servers: Option<&[NodeName]>,
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<bool, RunError> {
@@ -314,14 +313,16 @@ fn await_claim(
 /// Returns the result of the first node where it has another one.
 fn await_outputs(
     experiment: &mut Experiment,
-    (nodes, words, output): (&[NodeName], &[String], &WantedOutput),
+    nodes: &[NodeName],
+    words: &[String],
+    output: &WantedOutput,
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     let mut last = CheckResult::unknown("no node on which to run the command");
     let mut undecided = None;
     for &node in nodes {
-        last = await_output(experiment, (node, words, output), wanted, deadline)?;
+        last = await_output(experiment, node, words, output, wanted, deadline)?;
         // A later node may still refute the claim.
         if last.gap.is_some() {
             undecided = Some(last.clone());
@@ -338,7 +339,9 @@ fn await_outputs(
 /// Runs a command at a node, and runs it again after a wrong output, until `deadline`.
 fn await_output(
     experiment: &mut Experiment,
-    (node, words, output): (NodeName, &[String], &WantedOutput),
+    node: NodeName,
+    words: &[String],
+    output: &WantedOutput,
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
@@ -351,7 +354,9 @@ fn await_output(
             return Ok(CheckResult::unknown("that the command cannot run"));
         };
         // The deadline has ended this attempt, so its output is incomplete. The result is that of the attempt before.
-        if let Some(wrong) = wrong.filter(|_| matches!(command.end, CommandEnd::TimedOut(_))) {
+        if matches!(command.end, CommandEnd::TimedOut(_))
+            && let Some(wrong) = wrong
+        {
             return Ok(wrong);
         }
         command.output = without_sdk_banner(&command.output);
@@ -415,7 +420,9 @@ fn rules_out(completion: &Completion, value: &str) -> bool {
 /// arrives at the deadline if it takes as long as the one before.
 fn await_value(
     experiment: &mut Experiment,
-    (client, key, value): (NodeName, &str, &str),
+    client: NodeName,
+    key: &str,
+    value: &str,
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
@@ -435,9 +442,10 @@ fn await_value(
             Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
             Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
         };
-        let mut result = match found == value || rules_out(&completion, value) {
-            true => CheckResult::new(found == value, shown),
-            false => CheckResult::unknown(shown),
+        let mut result = if found == value || rules_out(&completion, value) {
+            CheckResult::new(found == value, shown)
+        } else {
+            CheckResult::unknown(shown)
         };
         if result.holds == Some(wanted) {
             if misquoted_word(experiment, &Operation::Get { key: Value::text(key) }).is_some() {
@@ -446,7 +454,10 @@ fn await_value(
                 result = CheckResult::depending_on_quotes(value);
             }
         }
-        let Some(deadline) = deadline.filter(|_| result.holds != Some(wanted)) else { return Ok(result) };
+        if result.holds == Some(wanted) {
+            return Ok(result);
+        }
+        let Some(deadline) = deadline else { return Ok(result) };
         let now = experiment.cluster.now();
         // The next attempt may take as long as this one, so it must begin that much before `deadline`.
         let latest = asked + (deadline - now);

@@ -87,11 +87,13 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
             ),
             (Some(FaultMark::End), Some(_)) => {
                 open = None;
-                errors.extend((!takes_time).then(|| {
-                    error("no time passes in this fault period")
-                        .label("faults would be healed at the instant at which they begin")
-                        .help("add `wait` lines; typed lines and `async` take no time between the two marks")
-                }));
+                if !takes_time {
+                    errors.push(
+                        error("no time passes in this fault period")
+                            .label("faults would be healed at the instant at which they begin")
+                            .help("add `wait` lines; typed lines and `async` take no time between the two marks"),
+                    );
+                }
             }
         }
     }

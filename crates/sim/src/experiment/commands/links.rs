@@ -19,7 +19,8 @@ use crate::network::{LinkEnds, both_ways};
 /// it has changed none, warns that the links were already in the state `unchanged`, or that there are none.
 pub(super) fn change_links(
     experiment: &mut Experiment,
-    (statement, links): (&Statement, &LinkSelector),
+    statement: &Statement,
+    links: &LinkSelector,
     unchanged: UnchangedLink,
     change: impl FnOnce(&mut SimulatedCluster, &[LinkEnds]) -> Result<usize, RunError>,
 ) -> Result<(), RunError> {
@@ -78,7 +79,7 @@ impl Command for Cut {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
-        change_links(experiment, (statement, &self.links), UnchangedLink::Cut, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::Cut, |cluster, links| {
             cluster.cut(links, fault_id)
         })
     }
@@ -115,7 +116,7 @@ impl Command for Mend {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        change_links(experiment, (statement, &self.links), UnchangedLink::NotCut, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::NotCut, |cluster, links| {
             Ok(links.iter().filter(|ends| cluster.switch().mend(**ends)).count())
         })
     }
@@ -229,7 +230,8 @@ impl Command for PrintBrokenLinks {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(
             experiment,
-            (statement, &self.node),
+            statement,
+            &self.node,
             |_, _| true,
             |experiment, node, margin| {
                 for other in experiment.cluster.node_names() {

@@ -13,25 +13,27 @@ use crate::experiment::state::Experiment;
 /// `unchanged`.
 pub(super) fn set_fault(
     experiment: &mut Experiment,
-    (statement, messages): (&Statement, &MessageSelector),
+    statement: &Statement,
+    messages: &MessageSelector,
     unchanged: UnchangedLink,
     fault: LinkFault,
 ) -> Result<(), RunError> {
     let MessageSelector { next, kind, links } = messages;
     let filter = MessageFilter { kind: kind.clone(), next: *next };
     let (id, rule) = (experiment.fault_id(statement), FaultRule { fault, filter });
-    change_links(experiment, (statement, links), unchanged, |cluster, links| cluster.set_link_fault(links, id, &rule))
+    change_links(experiment, statement, links, unchanged, |cluster, links| cluster.set_link_fault(links, id, &rule))
 }
 
 /// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the warning, and is frozen.
 fn set_random_fault(
     experiment: &mut Experiment,
-    (statement, messages): (&Statement, &MessageSelector),
+    statement: &Statement,
+    messages: &MessageSelector,
     what: &str,
     fault: LinkFault,
 ) -> Result<(), RunError> {
     let kind = messages.kind.as_ref().map_or_else(String::new, |kind| format!(" for {kind}"));
-    set_fault(experiment, (statement, messages), UnchangedLink::WithoutFault(what.to_owned(), kind), fault)
+    set_fault(experiment, statement, messages, UnchangedLink::WithoutFault(what.to_owned(), kind), fault)
 }
 
 arguments! {
@@ -60,7 +62,7 @@ impl Command for Drop {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), UnchangedLink::Same, LinkFault::Filter(FilterAction::Drop))
+        set_fault(experiment, statement, &self.messages, UnchangedLink::Same, LinkFault::Filter(FilterAction::Drop))
     }
 }
 
@@ -84,7 +86,7 @@ impl Command for Hold {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), UnchangedLink::Held, LinkFault::Filter(FilterAction::Hold))
+        set_fault(experiment, statement, &self.messages, UnchangedLink::Held, LinkFault::Filter(FilterAction::Hold))
     }
 }
 
@@ -116,7 +118,7 @@ impl Command for Release {
             Some(_) => UnchangedLink::NotHeldByType,
             None => UnchangedLink::NotHeld,
         };
-        change_links(experiment, (statement, links), unchanged, |cluster, links| {
+        change_links(experiment, statement, links, unchanged, |cluster, links| {
             let release = |&ends| cluster.release(ends, kind.as_deref()).map(usize::from);
             links.iter().map(release).sum()
         })
@@ -145,12 +147,7 @@ impl Command for Deliver {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(
-            experiment,
-            (statement, &self.messages),
-            UnchangedLink::Same,
-            LinkFault::Filter(FilterAction::Deliver),
-        )
+        set_fault(experiment, statement, &self.messages, UnchangedLink::Same, LinkFault::Filter(FilterAction::Deliver))
     }
 }
 
@@ -177,7 +174,7 @@ impl Command for SetLoss {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault = LinkFault::Loss(Chance { millionths: self.percent });
-        set_random_fault(experiment, (statement, &self.messages), "loss", fault)
+        set_random_fault(experiment, statement, &self.messages, "loss", fault)
     }
 }
 
@@ -204,7 +201,7 @@ impl Command for Duplicate {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault =
             LinkFault::Duplicate { chance: Chance { millionths: self.percent }, lag: self.time.unwrap_or_default() };
-        set_random_fault(experiment, (statement, &self.messages), "duplicates", fault)
+        set_random_fault(experiment, statement, &self.messages, "duplicates", fault)
     }
 }
 
@@ -229,6 +226,6 @@ impl Command for Reorder {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault = LinkFault::Reorder(Chance { millionths: self.percent });
-        set_random_fault(experiment, (statement, &self.messages), "reordering", fault)
+        set_random_fault(experiment, statement, &self.messages, "reordering", fault)
     }
 }

@@ -115,9 +115,10 @@ pub fn faults_in_words(state: &LinkState) -> String {
 /// Returns the faults and the messages of a link, as `printNetwork` shows them.
 fn state_in_words(state: &LinkState) -> String {
     let LinkState { faults: _, in_flight, held } = state;
-    let counted = |what: &str, counts: &BTreeMap<String, u64>| match counts.is_empty() {
-        true => String::new(),
-        false => {
+    let counted = |what: &str, counts: &BTreeMap<String, u64>| {
+        if counts.is_empty() {
+            String::new()
+        } else {
             let counts: Vec<_> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             format!("{} {what}", counts.join(", "))
         }

@@ -298,8 +298,10 @@ fn hint_at_reconnection(
     command: &OperationCommand,
     code: ErrorCode,
 ) -> Result<(), RunError> {
-    let advice = how_to_reconnect(experiment, command.client, code).filter(|_| !experiment.expects_failure());
-    let Some(advice) = advice else { return Ok(()) };
+    if experiment.expects_failure() {
+        return Ok(());
+    }
+    let Some(advice) = how_to_reconnect(experiment, command.client, code) else { return Ok(()) };
     let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
     experiment.report_gap(Gap::warning(GapKind::Other, text))
 }

@@ -15,6 +15,7 @@ use crate::experiment::command::{Command, NodeNeeds, Statement};
 use crate::experiment::execution::advance;
 use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
+use crate::experiment::printing::print_lines;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands};
 
@@ -90,7 +91,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
     for &(node, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;
         let prefix = if are_several { format!("{node}: ") } else { String::new() };
-        ended.output.lines().try_for_each(|line| experiment.print(&format!("{prefix}{line}")))?;
+        print_lines(experiment, &prefix, ended.output.lines())?;
         if ended.is_truncated {
             let message = format!(
                 "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
@@ -98,7 +99,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
             );
             experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
         }
-        report_failure(experiment, (node, started), &ended)?;
+        report_failure(experiment, node, started, &ended)?;
     }
     Ok(())
 }
@@ -106,7 +107,8 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
 /// Reports a finding if a command at a node has failed.
 pub fn report_failure(
     experiment: &mut Experiment,
-    (node, started): (NodeName, &StartedCommands),
+    node: NodeName,
+    started: &StartedCommands,
     ended: &EndedCommand,
 ) -> Result<(), RunError> {
     // The command is judged at its end, which may be long after the line that has started it.
@@ -165,7 +167,7 @@ impl Command for PrintLog {
             }
             let prefix = if nodes.len() > 1 { format!("{node}: ") } else { String::new() };
             let lines = experiment.cluster.last_log_lines(node);
-            lines.iter().try_for_each(|line| experiment.print(&format!("{prefix}{line}")))?;
+            print_lines(experiment, &prefix, lines)?;
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement}
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::inspection::{Inspected, inspect};
-use crate::experiment::printing::print_each;
+use crate::experiment::printing::{print_each, print_lines};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 
@@ -201,10 +201,12 @@ impl Command for Restart {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        (self.wait == Some(RestartWait::Nothing) && self.time.is_some()).then(|| {
-            let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
-            error.label("in this command").help("remove one of them")
-        })
+        if self.wait != Some(RestartWait::Nothing) || self.time.is_none() {
+            return None;
+        }
+
+        let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
+        Some(error.label("in this command").help("remove one of them"))
     }
 }
 
@@ -233,12 +235,12 @@ impl Command for PrintStore {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
             let Some(store) = inspect_or_refuse(experiment, server, "store", SimulatedCluster::inspect_store)? else {
                 return Ok(());
             };
             let lines = printed::store(store.iter().map(|(key, value)| (key, value)));
-            lines.iter().try_for_each(|line| experiment.print(&format!("{margin}{line}")))
+            print_lines(experiment, margin, lines)
         })
     }
 
@@ -277,12 +279,12 @@ impl Command for PrintBlockchain {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
             let Some(blocks) = inspect_or_refuse(experiment, server, "blockchain", SimulatedCluster::inspect_chain)?
             else {
                 return Ok(());
             };
-            blocks.iter().try_for_each(|block| experiment.print(&format!("{margin}{block}")))?;
+            print_lines(experiment, margin, &blocks)?;
             experiment.verify_chain(server, &blocks)
         })
     }
@@ -317,7 +319,7 @@ impl Command for PrintDepth {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
             let depth = inspect_or_refuse(experiment, server, "blockchain", |cluster, server| {
                 Ok(match cluster.summarize(server, Part::Chain)? {
                     Some(summary) => Some(summary.entries),
@@ -325,7 +327,7 @@ impl Command for PrintDepth {
                     None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
                 })
             })?;
-            depth.map_or(Ok(()), |depth| experiment.print(&format!("{margin}{depth}")))
+            print_lines(experiment, margin, depth)
         })
     }
 

@@ -52,10 +52,13 @@ impl Command for AllowServices {
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let is_mixed = self.name.len() > 1 && self.name.iter().any(|name| !matches!(name, AllowedService::One(_)));
-        is_mixed.then(|| {
+        if !is_mixed {
+            return None;
+        }
+        Some(
             Diagnostic::new("`all` and `none` cannot be combined with other names", place)
                 .label("these contradict each other")
-                .help("write `services all`, `services none`, or only the names of the allowed services")
-        })
+                .help("write `services all`, `services none`, or only the names of the allowed services"),
+        )
     }
 }

@@ -195,18 +195,18 @@ fn snapshot_of(
                 }
                 let line = if has_hashes { block_with_hashes } else { block_in_words };
                 let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
-                for (servers, chain) in text.add((SnapshotPart::Chain, "block"), chains, blocks) {
+                for (servers, chain) in text.add(SnapshotPart::Chain, "block", chains, blocks) {
                     // These servers all have this chain, so one finding is enough.
                     experiment.verify_chain(servers[0], &chain)?;
                 }
             }
             SnapshotPart::Store => {
                 let stores = inspect_all(experiment, servers, store_entries)?;
-                text.add((part, "key"), stores, keys_in_words);
+                text.add(part, "key", stores, keys_in_words);
             }
             SnapshotPart::Output => {
                 let outputs = servers.iter().map(|server| Ok((*server, output_lines(experiment, *server)?)));
-                text.add((part, "line"), outputs.collect::<Result<_, RunError>>()?, Vec::clone);
+                text.add(part, "line", outputs.collect::<Result<_, RunError>>()?, Vec::clone);
                 let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
                 text.absent.extend(dead.map(|server| (*server, "dead")));
             }
@@ -254,7 +254,8 @@ impl SnapshotText {
     /// read, each with the servers that hold it.
     fn add<T: PartialEq>(
         &mut self,
-        (part, unit): (SnapshotPart, &str),
+        part: SnapshotPart,
+        unit: &str,
         inspected: Vec<(NodeName, Inspected<T>)>,
         in_words: impl Fn(&T) -> Vec<String>,
     ) -> Vec<(Vec<NodeName>, T)> {
@@ -314,9 +315,9 @@ mod tests {
             (s(8), Inspected::Dead),
         ];
         let mut text = SnapshotText::default();
-        text.add((SnapshotPart::Store, "key"), stores, keys_in_words);
+        text.add(SnapshotPart::Store, "key", stores, keys_in_words);
         let chains = vec![(s(1), Inspected::Dead), (s(2), Inspected::Shown(Vec::new()))];
-        text.add((SnapshotPart::Chain, "block"), chains, |blocks: &Vec<String>| blocks.clone());
+        text.add(SnapshotPart::Chain, "block", chains, |blocks: &Vec<String>| blocks.clone());
         let expected = "s2, s5: store of 1 key\n  a b: \"x\\u{85}y\"\ns4: store of 1 key\n  a b: 1\n\
                         s6: no store is shown\ns7: empty store\ns2: empty chain\ns1, s8: dead\ns3: paused\n";
         assert_eq!(text.into_text(), expected);

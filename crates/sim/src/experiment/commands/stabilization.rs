@@ -65,9 +65,10 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
         let mut servers = components.iter().flat_map(Component::servers);
         let lacks_digest =
             experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none());
-        experiment.report_finding(&match lacks_digest {
-            true => CommandFailure::NotConvergedWithoutDigest(limit, difference),
-            false => CommandFailure::NotConverged(limit, difference),
+        experiment.report_finding(&if lacks_digest {
+            CommandFailure::NotConvergedWithoutDigest(limit, difference)
+        } else {
+            CommandFailure::NotConverged(limit, difference)
         })?;
     } else if components.is_empty() {
         // Not an event, so that the transcripts of such scripts stay as they are.
@@ -81,9 +82,10 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Returns how a server reports its digest, as the end of a sentence.
 pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
-    match experiment.settings.has_own_machine() {
-        true => "by reporting a `digest` in `Machine::take_changes`, including at startup",
-        false => "by including a `digest` in its `done` message (see `master help manual node-protocol`)",
+    if experiment.settings.has_own_machine() {
+        "by reporting a `digest` in `Machine::take_changes`, including at startup"
+    } else {
+        "by including a `digest` in its `done` message (see `master help manual node-protocol`)"
     }
 }
 
@@ -120,9 +122,10 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
             return Ok(Stabilized { components, difference: None });
         }
         if experiment.cluster.now() >= deadline {
-            let difference = match components.is_empty() {
-                true => describe_minorities(&servers, &experiment.cluster),
-                false => describe_unsettled(&components, &experiment.cluster),
+            let difference = if components.is_empty() {
+                describe_minorities(&servers, &experiment.cluster)
+            } else {
+                describe_unsettled(&components, &experiment.cluster)
             };
             return Ok(Stabilized { components, difference: Some(difference) });
         }
@@ -145,9 +148,10 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
             return Ok(Stabilized { components, difference: None });
         }
         if experiment.cluster.now() >= deadline {
-            let difference = match agree(&experiment.cluster) {
-                true => Disagreement::InFlight,
-                false => describe_difference(&components, &experiment.cluster),
+            let difference = if agree(&experiment.cluster) {
+                Disagreement::InFlight
+            } else {
+                describe_difference(&components, &experiment.cluster)
             };
             return Ok(Stabilized { components, difference: Some(difference) });
         }
@@ -211,8 +215,11 @@ pub fn end_rounds(experiment: &mut Experiment, components: &[Component]) -> Resu
     }
     experiment.repetitions.stabilize_rounds += 1;
     let alone = StabilizeRound { round: experiment.repetitions.stabilize_rounds, parent: None, children: Vec::new() };
-    let mut places = components.iter().flat_map(|component| &component.servers);
-    places.try_for_each(|place| send_place(experiment, place.server, alone.clone()))
+    let places = components.iter().flat_map(|component| &component.servers);
+    for place in places {
+        send_place(experiment, place.server, alone.clone())?;
+    }
+    Ok(())
 }
 
 /// Tells a server its place, if it is alive. `when` commands that this triggers run before the next server is told.

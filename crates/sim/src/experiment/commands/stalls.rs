@@ -59,7 +59,7 @@ arguments! {
 impl StallThread {
     /// The node has not joined yet, so the parser cannot look it up, and a bare number would be ambiguous.
     fn node(&self) -> Option<NodeName> {
-        self.node.parse().ok().filter(|_| self.node.starts_with(['s', 'c', 'n']))
+        if self.node.starts_with(['s', 'c', 'n']) { self.node.parse().ok() } else { None }
     }
 
     /// Returns the place with its offset spelled as the supervisor does.
@@ -174,7 +174,9 @@ pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
             let text = format!("a script can have at most {} `stall` commands", limits::STALL_COMMANDS);
             return Some(Diagnostic::new(text, statement.place).label("this is one more").help("use `threads=random`"));
         }
-        waiting.extend(named.insert(node).then_some((node, statement.place)));
+        if named.insert(node) {
+            waiting.push((node, statement.place));
+        }
     }
     waiting.first().and_then(|(node, place)| error(format!("{node} never starts"), *place))
 }

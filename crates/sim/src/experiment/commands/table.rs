@@ -149,7 +149,9 @@ mod tests {
                 "end" => Some("par"),
                 _ => None,
             };
-            before.into_iter().for_each(|line| assert!(parser.parse_line(1, line).unwrap().is_some()));
+            if let Some(line) = before {
+                assert!(parser.parse_line(1, line).unwrap().is_some());
+            }
             let statement = parser.parse_line(2, command.example).unwrap().expect("an example is no comment");
             assert_eq!(statement.command.name, command.name, "{}", command.example);
         }

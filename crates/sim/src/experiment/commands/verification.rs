@@ -334,9 +334,9 @@ fn has_only_failures(evidence: &Evidence) -> bool {
 /// checked.
 fn violation_in_words(name: &str, reason: &str, problems: &[Problem]) -> String {
     let is_list = problems.first().is_some_and(|problem| problem.text != reason);
-    let text = match reason.split_once('\n').filter(|_| is_list) {
-        Some((checked, list)) => format!("the `{name}` check found a violation ({checked})\n{list}"),
-        None => format!("the `{name}` check found a violation: {reason}"),
+    let text = match reason.split_once('\n') {
+        Some((checked, list)) if is_list => format!("the `{name}` check found a violation ({checked})\n{list}"),
+        Some(_) | None => format!("the `{name}` check found a violation: {reason}"),
     };
     text.replace('\n', "\n  ")
 }

@@ -215,7 +215,7 @@ impl Command for BeginWorkload {
         let tag = WorkloadTag { run, name, model, is_last: false, timeout: None };
         let reserved = &experiment.settings.clients;
         let mut run =
-            WorkloadRun::new(&mut experiment.cluster, (self.name, workload, tag), &options.servers, reserved, pace);
+            WorkloadRun::new(&mut experiment.cluster, self.name, workload, tag, &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
         run.client_nodes = client_nodes;
         run.has_adapters = has_adapters;
@@ -351,10 +351,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     read_back(experiment)?;
     let mut run = experiment.workloads.running.take().expect("nothing else ends it");
-    let messages = match run.workload.measures_the_end() {
-        true => experiment.cluster.server_messages(),
-        false => messages_before,
-    };
+    let messages = if run.workload.measures_the_end() { experiment.cluster.server_messages() } else { messages_before };
     let messages = messages - run.earlier_messages;
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
@@ -434,7 +431,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.print(&format!("  {name:<20} {figure}"))?;
     }
     experiment.workloads.finished = Some(finished);
-    report.warnings.iter().try_for_each(|warning| experiment.warn(warning))?;
+    for warning in &report.warnings {
+        experiment.warn(warning)?;
+    }
     if !report.problems.is_empty() {
         report_problems(experiment, name, &report.problems)?;
     } else if !report.unknown.is_empty() {
@@ -655,7 +654,9 @@ fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
         }
     }
     // A client that gets nothing to read must not vouch for a server that has stopped responding.
-    clients.iter_mut().filter(|client| servers.contains(&client.server)).for_each(|client| client.is_answered = false);
+    for client in clients.iter_mut().filter(|client| servers.contains(&client.server)) {
+        client.is_answered = false;
+    }
     clients.len()
 }
 

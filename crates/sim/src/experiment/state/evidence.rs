@@ -169,8 +169,10 @@ impl RunNotes {
             }
             left += sent - gone;
         }
-        (left != under_way)
-            .then(|| format!("{left} sent messages were neither delivered nor lost, but {under_way} are in flight"))
+        if left == under_way {
+            return None;
+        }
+        Some(format!("{left} sent messages were neither delivered nor lost, but {under_way} are in flight"))
     }
 
     fn counts(&self) -> impl Iterator<Item = (&NodeName, &String, &DeliveryCounts)> {

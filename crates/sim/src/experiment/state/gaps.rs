@@ -132,7 +132,10 @@ impl Experiment {
 
     /// Warns of faults that had no effect, each at the line of the command that set it.
     pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
-        faults.into_iter().try_for_each(|UnusedFault { line, warning }| self.warn_at(line, &warning, ""))
+        for UnusedFault { line, warning } in faults {
+            self.warn_at(line, &warning, "")?;
+        }
+        Ok(())
     }
 
     pub(super) fn warn_at(&mut self, line: usize, warning: &RunWarning, details: &str) -> Result<(), RunError> {

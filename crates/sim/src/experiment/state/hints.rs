@@ -91,9 +91,10 @@ impl Hints {
         let (scripted, random) = (&cluster.stalls.scripted, cluster.stalls.random_count);
         let last = scripted[scripted.len().saturating_sub(MAX_STALLS)..].iter();
         let mut hints: Vec<_> = last.map(|(at, stall)| format!("at {at}, {} {stall}", stall.command.node)).collect();
-        hints.extend((random > 0).then(|| {
-            format!("this run had {}; `master explore` finds those that matter", counted(random, "random stall"))
-        }));
+        if random > 0 {
+            let stalls = counted(random, "random stall");
+            hints.push(format!("this run had {stalls}; `master explore` finds those that matter"));
+        }
         self.has_told_stalls = !hints.is_empty();
         hints
     }
@@ -129,9 +130,12 @@ impl Hints {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
-        let answer = cluster.conduct().unmatched_answer();
-        let answer = answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true));
-        hints.extend(answer.map(|(text, body)| Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) }));
+        if !self.has_told_answer
+            && let Some((text, body)) = cluster.conduct().unmatched_answer()
+        {
+            self.has_told_answer = true;
+            hints.push(Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) });
+        }
         hints
     }
 
@@ -174,9 +178,10 @@ impl Hints {
         };
         let silent = cluster.conduct().silent_servers().filter(may_buffer);
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
-        self.has_told_silence = !silent.is_empty();
-        let silent = silent.join(" ");
-        self.has_told_silence
-            .then(|| format!("received no message from {silent}; is standard output flushed after each line?"))
+        if silent.is_empty() {
+            return None;
+        }
+        self.has_told_silence = true;
+        Some(format!("received no message from {}; is standard output flushed after each line?", silent.join(" ")))
     }
 }

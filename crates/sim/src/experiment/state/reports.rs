@@ -117,7 +117,10 @@ pub struct FailureReport<'r> {
 impl fmt::Display for ScriptFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.text)?;
-        self.evidence.iter().try_for_each(|line| write!(formatter, "\n  {line}"))
+        for line in &self.evidence {
+            write!(formatter, "\n  {line}")?;
+        }
+        Ok(())
     }
 }
 
@@ -352,7 +355,10 @@ impl Experiment {
     /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
     pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
         self.note_failure();
-        text.lines().try_for_each(|line| self.transcribe(line))
+        for line in text.lines() {
+            self.transcribe(line)?;
+        }
+        Ok(())
     }
 
     /// Notes that the current command failed. This has no effect unless the command stands behind `!` or `must`.

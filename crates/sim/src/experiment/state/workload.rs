@@ -128,7 +128,9 @@ impl WorkloadRun {
     /// Creates a workload that begins now. `reserved` are the names of clients that the script uses itself.
     pub fn new(
         cluster: &mut SimulatedCluster,
-        (kind, workload, tag): (&'static WorkloadKind, Box<dyn Workload>, WorkloadTag),
+        kind: &'static WorkloadKind,
+        workload: Box<dyn Workload>,
+        tag: WorkloadTag,
         servers: &[NodeName],
         reserved: &BTreeSet<NodeName>,
         pace: Pace,
@@ -173,7 +175,7 @@ impl WorkloadRun {
             self.clients.iter().filter_map(|client| client.pending.as_ref().map(|pending| pending.deadline));
         // If all clients are busy, the next request has to wait for an answer or a timeout.
         let has_free_client = self.clients[..self.busy].iter().any(|client| client.pending.is_none());
-        deadlines.chain(self.next.filter(|_| has_free_client)).min()
+        if has_free_client { deadlines.chain(self.next).min() } else { deadlines.min() }
     }
 
     /// Returns whether a client waits for an answer.
@@ -210,8 +212,8 @@ impl WorkloadRun {
             return false;
         }
         let call = &self.operations[index];
-        let is_unknown = |body: &&Json| body["type"] == "error" && error_code(body) == Some(ErrorCode::CRASH);
-        let failure = answer.as_ref().map(|(_, body)| body).filter(is_unknown).filter(|_| self.has_adapters);
+        let is_unknown = |body: &Json| body["type"] == "error" && error_code(body) == Some(ErrorCode::CRASH);
+        let failure = answer.as_ref().map(|(_, body)| body).filter(|body| self.has_adapters && is_unknown(body));
         let failure = failure.map(|body| (call.body().clone(), body["text"].as_str().unwrap_or_default().to_owned()));
         let is_answered = answer.is_some() && failure.is_none();
         self.clients[client].adapter_failure = failure;
@@ -256,7 +258,7 @@ impl WorkloadRun {
     ) -> Result<(), RunError> {
         // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
         let timeout = self.timeout.times(if is_last { 12 } else { 1 });
-        self.send(cluster, client, (request, is_last), timeout)
+        self.send(cluster, client, request, is_last, timeout)
     }
 
     /// Repeats the final requests since `operations[first]` whose adapters have failed. Returns whether there were any.
@@ -267,14 +269,16 @@ impl WorkloadRun {
         let failed: Vec<_> =
             failed.filter_map(|(index, client)| Some((index, client.adapter_failure.clone()?.0))).collect();
         let were_any = !failed.is_empty();
-        failed.into_iter().try_for_each(|(client, request)| self.ask(cluster, client, request, true))?;
+        for (client, request) in failed {
+            self.ask(cluster, client, request, true)?;
+        }
         Ok(were_any)
     }
 
     /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
     /// `operations`.
     pub fn read_back(&mut self, cluster: &mut SimulatedCluster, client: usize, read: Json) -> Result<usize, RunError> {
-        self.send(cluster, client, (read, true), self.timeout)?;
+        self.send(cluster, client, read, true, self.timeout)?;
         Ok(self.operations.len() - 1)
     }
 
@@ -282,7 +286,8 @@ impl WorkloadRun {
         &mut self,
         cluster: &mut SimulatedCluster,
         client: usize,
-        (request, is_last): (Json, bool),
+        request: Json,
+        is_last: bool,
         timeout: Span,
     ) -> Result<(), RunError> {
         let begun = self.moment(cluster.now());

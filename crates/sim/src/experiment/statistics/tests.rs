@@ -120,7 +120,9 @@ fn an_answer_is_one_whatever_it_says_and_a_limit_is_none() {
 fn percentiles_are_nearest_ranks() {
     let mut latencies = Latencies::default();
     assert_eq!(latencies.percentile(50), None);
-    (1..=10).rev().for_each(|length| latencies.add(Span(length)));
+    for length in (1..=10).rev() {
+        latencies.add(Span(length));
+    }
     let of = |percent| latencies.percentile(percent).unwrap().0;
     assert_eq!([of(50), of(51), of(90), of(91), of(99), of(100)], [5, 6, 9, 10, 10, 10]);
 }

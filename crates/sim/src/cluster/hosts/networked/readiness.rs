@@ -135,7 +135,9 @@ impl ReadinessProbe {
             let are_shared = self.ports.are_shared();
             let is_reached =
                 |address: &SocketAddr| address.port() == port && (are_shared || !address.ip().is_loopback());
-            self.awaited.port.take_if(|_| self.addresses.iter().any(is_reached));
+            if self.addresses.iter().any(is_reached) {
+                self.awaited.port = None;
+            }
         }
         if let Some(text) = self.awaited.text.take()
             && !self.log_says(text.as_bytes())

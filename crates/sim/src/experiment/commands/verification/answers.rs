@@ -29,7 +29,10 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
     let judged = judge(&operations, &question, &Budget::until(&must_end));
     let HistoryVerdict { verdict, mut text, mut problems } = judged.expect("all of these are operations on keys");
     if experiment.settings.has_own_machine() {
-        problems.iter_mut().map(|problem| &mut problem.text).chain([&mut text]).for_each(offer_drawing);
+        for problem in &mut problems {
+            offer_drawing(&mut problem.text);
+        }
+        offer_drawing(&mut text);
     }
     RunVerdict { verdict: Some(verdict), text, problems, kind: None }
 }

@@ -63,7 +63,9 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
         }
         // A user's own program may order writes by other rules.
         let is_ours = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
-        if let Some(flaw) = lost_to_older(experiment, &operations).filter(|_| is_ours) {
+        if let Some(flaw) = lost_to_older(experiment, &operations)
+            && is_ours
+        {
             return Ok(RunVerdict::violated(flaw));
         }
     }
