@@ -24,7 +24,9 @@ pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
         for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
             let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
             processes.extend(children.split_ascii_whitespace().map(str::to_owned));
-            threads.extend((index > 0).then(|| thread.path()));
+            if index > 0 {
+                threads.push(thread.path());
+            }
         }
     }
     threads

@@ -1,6 +1,6 @@
 //! Starts the process of a node that reads and writes lines: one of splitbrain's own, or a program of the user's.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -23,7 +23,7 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
-use splitbrain_sim::cluster::{Beginning, Interruption, Runtime, ServerProgram, fill_in};
+use splitbrain_sim::cluster::{Beginning, Interruption, OptionRequirement, Runtime, ServerProgram, fill_in};
 
 use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
@@ -131,34 +131,36 @@ impl Launcher {
     }
 
     /// Returns how the program keeps time, or `None` if that is not known. Nodes of splitbrain's own accept lockstep.
-    /// With stalls only the supervisor counts as known, so that a first start refuses any other way.
+    /// If an option needs the supervisor, no other runtime counts as known, so that a first start refuses it.
     pub fn known_timekeeping(&self) -> Option<Runtime> {
         let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| self.timekeeping.get(command));
-        known.filter(|way| *way == Runtime::Supervised || !self.has_threads_option())
+        known.filter(|way| *way == Runtime::Supervised || self.supervisor_option().is_none())
     }
 
-    /// Returns whether the script has the option `threads` for this node.
-    pub fn has_threads_option(&self) -> bool {
-        self.program.threads_of(self.name).is_some()
+    /// Returns an option of this node that only the supervisor can apply.
+    pub fn supervisor_option(&self) -> Option<&'static str> {
+        self.program.spec_of(self.name)?.option_requiring(OptionRequirement::Supervisor)
     }
 
     /// Notes how the program keeps time, for its next starts.
-    pub fn note(&self, timekeeping: Runtime) {
-        if timekeeping == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
+    pub fn note(&self, way: Runtime) {
+        if way == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
             self.fallbacks.note_shim();
         }
-        self.user_program().into_iter().for_each(|command| self.timekeeping.note(command, timekeeping));
+        if let Some(command) = self.user_program() {
+            self.timekeeping.note(command, way);
+        }
     }
 
     /// Starts the process, with the log as its standard error.
     ///
     /// # Errors
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
-    pub fn start(&self, timekeeping: Runtime) -> Result<NodePipes, SystemError> {
-        log::info!(target: PROCESSES, "{} t={} starts as {timekeeping:?}", self.name, self.beginning.now);
+    pub fn start(&self, way: Runtime) -> Result<NodePipes, SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts as {way:?}", self.name, self.beginning.now);
         match self.user_program() {
-            Some(program) => self.start_program(program, timekeeping),
-            None => self.spawn(self.own_node_command()?, NodeProcess::Node, ""),
+            Some(program) => self.start_program(program, way),
+            None => self.spawn(self.built_in_command()?, NodeProcess::Node, ""),
         }
     }
 
@@ -233,13 +235,8 @@ impl Launcher {
     fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
         let Some(confinement) = &self.confinement else { return Ok(Vec::new()) };
         // The log has to be there, so that the program can be made its owner.
-        self.open_log()?;
+        open_log(&self.log)?;
         confinement.command(self.name)
-    }
-
-    fn open_log(&self) -> Result<File, SystemError> {
-        let open = fixed_modes::append(&self.log);
-        open.map_err(SystemError::while_trying(|| format!("open the log {}", self.log.display())))
     }
 
     fn not_started(&self) -> impl FnOnce(io::Error) -> SystemError {
@@ -272,7 +269,7 @@ impl Launcher {
     /// Takes over the pipes of a process that was started when the log had `log_length` bytes.
     fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
         let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.interruption.clone());
-        let mut pipes = NodePipes::new(child, (self.name, kind), self.log.clone(), watchdog, interruption)?;
+        let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.log_length = log_length;
         Ok(pipes)
     }
@@ -311,7 +308,7 @@ impl Launcher {
         fix_environment(&mut command);
         command.arg0(self.name.to_string()).arg(role);
         // Signals of a terminal go to its whole process group, and are meant for the master only.
-        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(self.open_log()?);
+        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(open_log(&self.log)?);
         Ok(command)
     }
 
@@ -323,16 +320,16 @@ impl Launcher {
     }
 
     /// Starts a user program that has no network, under a guard.
-    fn start_program(&self, program: &[String], timekeeping: Runtime) -> Result<NodePipes, SystemError> {
+    fn start_program(&self, program: &[String], way: Runtime) -> Result<NodePipes, SystemError> {
         let mut command = self.guard_command()?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
-        if timekeeping == Runtime::Shim {
+        if way == Runtime::Shim {
             command.envs(self.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
         command.args(self.confining_command()?);
         let words = program.iter().map(|word| fill_in(word, self.name));
-        if timekeeping == Runtime::Supervised {
+        if way == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             return self.spawn_supervisor(command, &self.supervisor_config(None));
         }
@@ -342,20 +339,24 @@ impl Launcher {
     }
 
     /// Returns the command of a node of splitbrain's own.
-    fn own_node_command(&self) -> Result<Command, SystemError> {
-        let (role, protocol) = match &self.program {
-            ServerProgram::Protocol(protocol) if self.name.is_server() => ("server", Some(protocol.name)),
-            program => ("client", program.protocol_of_clients()),
+    fn built_in_command(&self) -> Result<Command, SystemError> {
+        let (role, protocol, bug) = match &self.program {
+            ServerProgram::Protocol(protocol) if self.name.is_server() => {
+                ("server", Some(protocol.name), self.planted_bug)
+            }
+            program => ("client", program.protocol_of_clients(), None),
         };
-        let bug = self.planted_bug.filter(|_| self.name.is_server());
-        let options = [
-            ("--protocol", protocol.map(OsStr::new)),
-            ("--plant", bug.map(OsStr::new)),
-            ("--data", self.data.as_deref().map(Path::as_os_str)),
-        ];
-        let given = options.into_iter().filter_map(|(option, value)| Some([option.as_ref(), value?]));
         let mut command = self.command(role)?;
-        command.args(given.flatten()).envs(SMALL_ALLOCATOR);
+        command.envs(SMALL_ALLOCATOR);
+        if let Some(protocol) = protocol {
+            command.args(["--protocol", protocol]);
+        }
+        if let Some(bug) = bug {
+            command.args(["--plant", bug]);
+        }
+        if let Some(data) = &self.data {
+            command.arg("--data").arg(data);
+        }
         Ok(command)
     }
 
@@ -402,6 +403,10 @@ fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::
     let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
     child.stdin = Some(OwnedFd::from(input).into());
     Ok((child, socket))
+}
+
+pub(super) fn open_log(path: &Path) -> Result<File, SystemError> {
+    fixed_modes::append(path).map_err(SystemError::while_trying(|| format!("open the log {}", path.display())))
 }
 
 /// Returns the error for an option of `run` that cannot work in this run.

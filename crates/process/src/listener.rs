@@ -70,11 +70,14 @@ impl ListenerMonitor {
     pub fn poll(&mut self, has_unread_input: bool) -> Result<(), ProtocolError> {
         let listener = listener_below(self.guard);
         self.seen = listener.or(self.seen);
-        let suspect = listener.filter(|_| self.ignores_init(has_unread_input) && !computes_below(self.guard));
-        let stall = suspect.and_then(|transport| {
+        let mut stall = None;
+        if let Some(transport) = listener
+            && self.ignores_init(has_unread_input)
+            && !computes_below(self.guard)
+        {
             self.warn(transport);
-            Stall::below(self.guard)
-        });
+            stall = Stall::below(self.guard);
+        }
         self.stalled_polls = if stall.is_some() && stall == self.stall { self.stalled_polls + 1 } else { 0 };
         self.stall = stall;
         if self.stalled_polls < STALLED_POLLS { Ok(()) } else { Err(ProtocolError::InitUnanswered) }
@@ -118,7 +121,10 @@ fn listener_of(process: &Path) -> Option<Transport> {
         })
     };
     // Reading a table takes milliseconds.
-    TABLES.iter().filter(|_| !inodes.is_empty()).find(has_listener).map(|(.., transport)| *transport)
+    if inodes.is_empty() {
+        return None;
+    }
+    TABLES.iter().find(has_listener).map(|(.., transport)| *transport)
 }
 
 /// Returns whether a directory `/proc/PID/task/TID` is that of a main thread.

@@ -135,7 +135,9 @@ fn save(files: &[MovedFile]) -> io::Result<PathBuf> {
     fs::set_permissions(&directory, fs::Permissions::from_mode(0o700))?;
     let copy = |file: &MovedFile| {
         let target = directory.join(file.path.strip_prefix("/").unwrap_or(&file.path));
-        target.parent().into_iter().try_for_each(fs::create_dir_all)?;
+        if let Some(parent) = target.parent() {
+            fs::create_dir_all(parent)?;
+        }
         let _access = OwnerAccess::to_read(&file.source);
         fs::copy(&file.source, &target)?;
         File::open(target)?.set_modified(file.metadata.modified()?)

@@ -87,7 +87,8 @@ impl NodePipes {
     /// The pipe to the node cannot be made non-blocking.
     pub fn new(
         mut child: Child,
-        (name, kind): (NodeName, fn(Pid) -> NodeProcess),
+        name: NodeName,
+        kind: fn(Pid) -> NodeProcess,
         stderr: PathBuf,
         watchdog: Rc<Watchdog>,
         interruption: Interruption,
@@ -265,7 +266,8 @@ impl NodePipes {
         }
         match self.line.strip_suffix(b"\n") {
             Some(line) => Some(Quoted::new(line)),
-            None => (!self.line.is_empty()).then(|| Quoted::beginning_of(&self.line)),
+            None if self.line.is_empty() => None,
+            None => Some(Quoted::beginning_of(&self.line)),
         }
     }
 
@@ -296,7 +298,10 @@ impl NodePipes {
 
     /// See [`WallClockProgram::poll_listener`](splitbrain_sim::cluster::WallClockProgram::poll_listener).
     pub fn poll_listener(&mut self) -> Result<(), ProtocolError> {
-        self.listener.as_mut().map_or(Ok(()), |monitor| monitor.poll(has_unread(self.input.as_ref())))
+        if let Some(monitor) = self.listener.as_mut() {
+            monitor.poll(has_unread(self.input.as_ref()))?;
+        }
+        Ok(())
     }
 
     /// See [`ListenerMonitor::await_listener`].
@@ -422,7 +427,10 @@ impl NodePipes {
     /// # Errors
     /// The node has closed its input, and lives on.
     pub fn write_some(&mut self, bytes: &[u8]) -> Result<usize, ProtocolError> {
-        let Some(input) = self.input.as_mut().filter(|_| !bytes.is_empty()) else { return Ok(0) };
+        if bytes.is_empty() {
+            return Ok(0);
+        }
+        let Some(input) = &mut self.input else { return Ok(0) };
         match write_logged(self.name, input, bytes) {
             Ok(count) => Ok(count),
             Err(error) if [io::ErrorKind::Interrupted, io::ErrorKind::WouldBlock].contains(&error.kind()) => Ok(0),
@@ -440,7 +448,7 @@ impl NodePipes {
             self.line.clear();
         }
         while !self.line.ends_with(b"\n") {
-            if self.output.buffer().is_empty() && !self.is_readable(PollTimeout::ZERO) {
+            if self.is_silent() {
                 return Ok(None);
             }
             if self.read_on() == 0 {
@@ -456,9 +464,11 @@ impl NodePipes {
     /// Returns file descriptors that are ready when the node has put something out, and, if `wants_room` is set, when
     /// it can take more input.
     pub fn poll_fds(&self, wants_room: bool) -> Vec<PollFd<'_>> {
-        let input = self.input.as_ref().filter(|_| wants_room);
-        let input = input.map(|input| PollFd::new(input.as_fd(), PollFlags::POLLOUT));
-        std::iter::once(PollFd::new(self.output.get_ref().as_fd(), PollFlags::POLLIN)).chain(input).collect()
+        let mut fds = vec![PollFd::new(self.output.get_ref().as_fd(), PollFlags::POLLIN)];
+        if wants_room && let Some(input) = &self.input {
+            fds.push(PollFd::new(input.as_fd(), PollFlags::POLLOUT));
+        }
+        fds
     }
 
     /// Binds the process to the processors of the calling thread. A message to the same processor arrives soonest.
@@ -549,11 +559,6 @@ impl NodePipes {
         let start = std::mem::replace(&mut self.log_length, end);
         (start < end).then_some([start, end])
     }
-
-    /// Returns the last lines of the log that stand behind the byte `start`.
-    pub fn last_stderr_lines(&self, start: u64) -> Vec<String> {
-        last_lines(&self.stderr, start)
-    }
 }
 
 impl HostedProcess for NodePipes {
@@ -562,7 +567,7 @@ impl HostedProcess for NodePipes {
     }
 
     fn last_log_lines(&self, offset: u64) -> Vec<String> {
-        self.last_stderr_lines(offset)
+        last_lines(&self.stderr, offset)
     }
 
     fn full_disk(&self) -> Option<SystemError> {

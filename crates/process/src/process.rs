@@ -34,7 +34,7 @@ use splitbrain_sim::cluster::{
 use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
-use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, unusable_option};
+use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
 use crate::moved_files::NodeDirectories;
 use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
@@ -205,12 +205,12 @@ impl Processes {
 
     /// Empties the folders of the nodes. A log is emptied and not removed, because an idle process still writes to it.
     fn forget_nodes(&self) -> io::Result<()> {
-        let folders = match fs::read_dir(&self.nodes) {
+        let entries = match fs::read_dir(&self.nodes) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            folders => folders?,
+            entries => entries?,
         };
-        for folder in folders {
-            let folder = folder?.path();
+        for entry in entries {
+            let folder = entry?.path();
             if !folder.is_dir() {
                 continue;
             }
@@ -248,18 +248,20 @@ impl Processes {
         open_files::raise_limit_if_near();
         let folder = self.folder_of(name);
         // Clients are splitbrain's own, unless they have a network, in which they run commands of the user's.
-        let is_of_user = name.is_server() || program.networked().is_some();
-        self.confinement.iter().filter(|_| is_of_user).try_for_each(|confinement| confinement.prepare(name))?;
+        if (name.is_server() || program.networked().is_some())
+            && let Some(confinement) = &self.confinement
+        {
+            confinement.prepare(name)?;
+        }
         make_folder(&folder)?;
         let data = if name.is_server() {
             let data = folder.join("data");
             make_folder(&data)?;
             // Absolute, because a program may change its working directory.
-            Some(std::path::absolute(data).map_err(SystemError::while_trying(|| {
-                "resolve a directory \
-                path"
-                    .to_owned()
-            }))?)
+            Some(
+                std::path::absolute(data)
+                    .map_err(SystemError::while_trying(|| "resolve a directory path".to_owned()))?,
+            )
         } else {
             None
         };
@@ -321,9 +323,12 @@ impl Spawner for Processes {
     }
 
     fn fill_in(&self, word: &str, server: NodeName) -> String {
-        let data = self.data_of(server);
-        let renamed = data.strip_prefix(self.absolute_nodes()).map(|data| Path::new(FOLDER_OF_NODES).join(data));
-        let data = renamed.ok().filter(|_| self.renames_nodes).unwrap_or(data);
+        let mut data = self.data_of(server);
+        if self.renames_nodes
+            && let Ok(inside) = data.strip_prefix(self.absolute_nodes())
+        {
+            data = Path::new(FOLDER_OF_NODES).join(inside);
+        }
         self.hosts.fill_in(word, server, &data)
     }
 
@@ -383,7 +388,12 @@ impl Spawner for Processes {
         }
         // The start of a program takes long, so all processors help. A program that has begun joins the master's
         // processor.
-        on_all_processors(|| names.iter().try_for_each(|name| self.start_early(*name, program, beginning)))
+        on_all_processors(|| {
+            for name in names {
+                self.start_early(*name, program, beginning)?;
+            }
+            Ok(())
+        })
     }
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
@@ -437,10 +447,10 @@ impl Processes {
         self.keep_directories(name, Some(directories));
         let log = self.folder_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
-        let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
+        let pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
         let signs = ReadinessSigns::of(program, name)?;
         let hosts = self.hosts.path.clone();
-        Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), (signs, log_start), hosts)))
+        Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), signs, log_start, hosts)))
     }
 
     /// Returns whether a program with a network of its own runs in virtual time. Services outside of the run know no other
@@ -450,9 +460,11 @@ impl Processes {
     /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
     fn runs_in_steps(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
         let mode = self.timekeeping.mode;
-        let may_be = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
+        let wants_virtual_time = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
         let option = program.option_requiring(OptionRequirement::PrivateDirectories);
-        if let Some(option) = option.filter(|_| self.confinement.is_some()) {
+        if self.confinement.is_some()
+            && let Some(option) = option
+        {
             return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
         }
         let in_real_time = |why: &str| match option.or_else(|| program.option_requiring(OptionRequirement::Supervisor))
@@ -460,7 +472,7 @@ impl Processes {
             Some(option) => Err(unusable_option(option, &format!("it needs virtual time, but {why}"))),
             None => Ok(false),
         };
-        if !may_be {
+        if !wants_virtual_time {
             let has_outside = mode == TimeMode::Auto;
             return in_real_time(if has_outside { "`outside` selects real time" } else { "this run uses real time" });
         }
@@ -532,8 +544,7 @@ impl Processes {
             if let Some(folder) = folder {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
-                    let attempt = || format!("open `{folder}`, the working directory of {name}");
-                    fs::read_dir(&folder).map_err(SystemError::while_trying(attempt))?;
+                    check_working_directory(&folder, name)?;
                 }
                 network.working_directory = Some(folder.into());
             }
@@ -551,7 +562,7 @@ impl Processes {
         }
         let log_start = launcher.log_length();
         let folder = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
-        let folders = PrivateFolders {
+        let private = PrivateFolders {
             mounts: MountConfig {
                 name: name.to_string(),
                 shared: self.shared_folders(folder.as_deref()),
@@ -561,8 +572,8 @@ impl Processes {
             kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp),
             needed_by: program.option_requiring(OptionRequirement::PrivateDirectories),
         };
-        let folders = if self.refuses_folders && folders.needed_by.is_none() { None } else { Some(folders) };
-        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, folders)?;
+        let private = if self.refuses_folders && private.needed_by.is_none() { None } else { Some(private) };
+        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, private)?;
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
@@ -628,17 +639,14 @@ impl Processes {
         leave_this_processor();
         let data = self.data_of(name);
         make_folder(&data)?;
-        let log = self.folder_of(name).join("log");
-        let open = fixed_modes::append(&log);
-        let log = open.map_err(SystemError::while_trying(|| format!("open the log {}", log.display())))?;
+        let log = open_log(&self.folder_of(name).join("log"))?;
         let mut command = node_command(&self.executable, std::process::id());
         fix_environment(&mut command);
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard-with-network", "--"]);
-        let folder = program.folder.path().filter(|_| name.is_server());
-        let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
+        let fill_in = |word: &String| Spawner::fill_in(self, word, name);
+        let folder = if name.is_server() { program.folder.path().map(fill_in) } else { None };
         if let Some(folder) = &folder {
-            let attempt = || format!("open `{folder}`, the working directory of {name}");
-            fs::read_dir(folder).map_err(SystemError::while_trying(attempt))?;
+            check_working_directory(folder, name)?;
             command.current_dir(folder);
         }
         let place = NetworkPlace {
@@ -649,12 +657,16 @@ impl Processes {
             outside: program.outside.iter().map(|service| self.hosts.route_to(service)).collect(),
         };
         if name.is_server() {
-            let fill_in = |word: &String| Spawner::fill_in(self, word, name);
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
         }
         StartedNode::start(&place, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
+}
+
+fn check_working_directory(path: &str, node: NodeName) -> Result<(), SystemError> {
+    let attempt = || format!("open `{path}`, the working directory of {node}");
+    fs::read_dir(path).map(drop).map_err(SystemError::while_trying(attempt))
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {

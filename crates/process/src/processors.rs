@@ -28,15 +28,13 @@ pub(super) fn stay_on_this_processor() {
 /// Binds the calling thread, and the processes that it starts from now on, to a processor that depends on `number`.
 /// Threads with successive numbers get different processors, as far as there are enough.
 pub(super) fn stay_on_processor(number: usize) {
-    let allowed = numbers_in(&allowed_processors());
-    let _ = allowed.get(number % allowed.len().max(1)).map(|processor| stay_on(*processor));
+    pin_to_nth(&allowed_processors(), number);
 }
 
 /// Binds this process and all that it starts to one processor for good, as `taskset` would. Successive numbers get
 /// different processors. This has to come before all other functions of this file.
 pub fn keep_to_processor(number: usize) {
-    let own = numbers_in(&sched_getaffinity(THIS_THREAD).unwrap_or_default());
-    let _ = own.get(number % own.len().max(1)).map(|processor| stay_on(*processor));
+    pin_to_nth(&sched_getaffinity(THIS_THREAD).unwrap_or_default(), number);
 }
 
 fn stay_on(processor: usize) -> nix::Result<()> {
@@ -45,8 +43,11 @@ fn stay_on(processor: usize) -> nix::Result<()> {
     sched_setaffinity(THIS_THREAD, &processors)
 }
 
-fn numbers_in(processors: &CpuSet) -> Vec<usize> {
-    (0..CpuSet::count()).filter(|processor| processors.is_set(*processor) == Ok(true)).collect()
+fn pin_to_nth(set: &CpuSet, number: usize) {
+    let members: Vec<_> = (0..CpuSet::count()).filter(|processor| set.is_set(*processor) == Ok(true)).collect();
+    if !members.is_empty() {
+        let _ = stay_on(members[number % members.len()]);
+    }
 }
 
 /// Calls `start`, and lets the processes that it starts run on all processors of the master.

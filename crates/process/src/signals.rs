@@ -43,7 +43,7 @@ pub fn listen_for_signals() -> Result<Interruption, SystemError> {
             shared.end_all();
             shared.tell_listener(SignalEffect::EndsRun);
             sleep(SAME_SIGNAL);
-            signals.pending().for_each(drop);
+            for _duplicate in signals.pending() {}
         }
     };
     std::thread::Builder::new()

@@ -54,7 +54,7 @@ fn ways_of(launcher: &Launcher) -> Vec<Runtime> {
     if !cfg!(target_arch = "x86_64") {
         ways.retain(|way| *way != Supervised);
     }
-    if launcher.has_threads_option() {
+    if launcher.supervisor_option().is_some() {
         // Lockstep is still tried, to tell the user why the option cannot work.
         ways.retain(|way| [Lockstep, Supervised].contains(way));
     }
@@ -63,7 +63,7 @@ fn ways_of(launcher: &Launcher) -> Vec<Runtime> {
 
 /// Returns how to start a node: in the way that is known of its program, or else in the most likely one.
 pub(super) fn expected_timekeeping(launcher: &Launcher) -> Runtime {
-    // No way is left for stalls that `--time` rules out, and these are refused before the node gets `init`.
+    // No way is left for options that `--time` rules out, and these are refused before the node gets `init`.
     launcher.known_timekeeping().unwrap_or_else(|| ways_of(launcher).first().copied().unwrap_or(Runtime::Supervised))
 }
 
@@ -77,7 +77,7 @@ pub(super) fn spawn(
 ) -> Result<Box<dyn Host>, SystemError> {
     let start = expected_timekeeping(&launcher);
     // The first node of this program may have shown meanwhile that it has to start in another way.
-    let prepared = prepared.filter(|(timekeeping, _)| *timekeeping == start).map(|(_, pipes)| pipes);
+    let prepared = prepared.filter(|(way, _)| *way == start).map(|(_, pipes)| pipes);
     if launcher.known_timekeeping().is_none() {
         return Ok(Box::new(FirstStart { launcher, lines, idle: idle.cloned(), prepared, successor: None }));
     }
@@ -127,7 +127,7 @@ impl Host for FirstStart {
             let place = self.launcher.place_in(self.idle.as_ref());
             let mut host = ProcessHost::new(self.launcher.name, pipes, way, self.lines, place)
                 .with_disk(self.launcher.disk.is_some());
-            let result = host.step(header, input, output).and_then(|()| self.launcher.check_stalls(way));
+            let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(way));
             let next_may_work = result.as_ref().is_err_and(|error| next_may_work(way, error, &mut host, output));
             let error = match result {
                 Err(error) if next_may_work => error,
@@ -185,23 +185,29 @@ fn next_may_work(way: Runtime, error: &ProtocolError, host: &mut ProcessHost, ou
 }
 
 impl Launcher {
-    /// Refuses stalls for a program that has started without a supervisor.
-    fn check_stalls(&self, way: Runtime) -> Result<(), ProtocolError> {
-        if way == Runtime::Supervised || !self.has_threads_option() {
-            return Ok(());
-        }
+    /// Refuses a program that has started without the supervisor, if one of its options needs that.
+    fn check_options(&self, way: Runtime) -> Result<(), ProtocolError> {
+        let (refused, advice) = match self.supervisor_option() {
+            None => return Ok(()),
+            Some(_) if way == Runtime::Supervised => return Ok(()),
+            Some("threads") => {
+                ("stalls", "remove `threads` from `run` or --faults; no thread of such a program outlives a step")
+            }
+            Some(option) => (option, "remove that option from `run`"),
+        };
         Err(ProtocolError::GaveUp(GiveUp {
-            reason: "cannot have stalls: the program accepts lockstep, so it runs without the supervisor".to_owned(),
-            advice: "remove `threads` from `run` or --faults; no thread of such a program outlives a step".to_owned(),
+            reason: format!("cannot have {refused}: the program accepts lockstep, so it runs without the supervisor"),
+            advice: advice.to_owned(),
             may_run_otherwise: false,
         }))
     }
 
     /// Returns the place in which the process may wait for the next run.
     fn place_in(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdlePlace> {
-        // A supervisor gets its stalls only when it starts.
-        idle.filter(|_| !self.has_threads_option())
-            .zip(self.user_program())
-            .map(|(idle, words)| idle.place(self.name, words, hash_seed(self.name, self.beginning)))
+        // A supervisor gets its options only when it starts.
+        if self.supervisor_option().is_some() {
+            return None;
+        }
+        Some(idle?.place(self.name, self.user_program()?, hash_seed(self.name, self.beginning)))
     }
 }

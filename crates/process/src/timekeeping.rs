@@ -36,7 +36,7 @@ impl ProgramTimekeeping {
     }
 
     /// Notes how a program keeps time, for its next starts.
-    pub fn note(&self, command: &[String], timekeeping: Runtime) {
-        self.known.borrow_mut().insert(command.to_vec(), timekeeping);
+    pub fn note(&self, command: &[String], way: Runtime) {
+        self.known.borrow_mut().insert(command.to_vec(), way);
     }
 }

@@ -56,11 +56,8 @@ impl WallLimit {
             }
         };
         let thread = std::thread::Builder::new().spawn(watch);
-        let thread = thread.map_err(SystemError::while_trying(|| {
-            "start the thread that enforces \
-            --wall-limit"
-                .to_owned()
-        }))?;
+        let thread =
+            thread.map_err(SystemError::while_trying(|| "start the thread that enforces --wall-limit".to_owned()))?;
         Ok(Self { thread: Some((lift, thread)) })
     }
 }

@@ -65,7 +65,7 @@ impl Watchdog {
             let mut seen = SeenStep::default();
             while stopped.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
                 if shared.tick(&mut seen, tick) {
-                    shared.handle_long_step(&mut seen, (tick, limit), &waits);
+                    shared.handle_long_step(&mut seen, tick, limit, &waits);
                 }
             }
         };
@@ -123,7 +123,7 @@ impl WatchState {
     }
 
     /// Kills the node at the tick that reaches the limit. Before that, tells the user of the step.
-    fn handle_long_step(&self, seen: &mut SeenStep, (tick, limit): (Duration, Duration), waits: &Waits) {
+    fn handle_long_step(&self, seen: &mut SeenStep, tick: Duration, limit: Duration, waits: &Waits) {
         let Some((name, process)) = get(&self.node) else { return };
         if seen.lasted < limit {
             let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());

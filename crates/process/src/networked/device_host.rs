@@ -54,7 +54,8 @@ impl NetworkedHost {
         pipes: NodePipes,
         network: NodeNetwork,
         executable: PathBuf,
-        (signs, log_start): (ReadinessSigns, u64),
+        signs: ReadinessSigns,
+        log_start: u64,
         hosts: PathBuf,
     ) -> Self {
         let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first), &pipes.stderr, log_start);
@@ -86,7 +87,7 @@ impl NetworkDevice for NetworkedHost {
     fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
         let start = || {
             let output = tempfile::tempfile()?;
-            let apart = (errors == ErrorStream::Apart).then(tempfile::tempfile).transpose()?;
+            let apart = if errors == ErrorStream::Apart { Some(tempfile::tempfile()?) } else { None };
             let mut command = node_command(&self.executable, std::process::id());
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);

@@ -117,7 +117,9 @@ impl Host for SteppedHost {
         let result = self.host.update_ports(std::mem::take(&mut self.foreign_ports));
         let result = result.and_then(|()| self.host.step(header, input, output));
         // A command may have exited in the step in which its node died.
-        self.host.take_events().into_iter().for_each(|event| self.handle_event(event));
+        for event in self.host.take_events() {
+            self.handle_event(event);
+        }
         result.map_err(|error| match error {
             // The line was for the supervisor: the program takes none.
             ProtocolError::Died { how, .. } => ProtocolError::Died { how, line: Quoted::new(b"") },

@@ -183,12 +183,16 @@ fn link_changes(before: &LinkFaults, now: &LinkFaults) -> Vec<String> {
         changed.entry(now.get(ends).map_or("open", String::as_str)).or_default().insert(*ends);
     }
     let in_words = |links: &BTreeSet<LinkEnds>| {
-        let link = |&(from, to): &LinkEnds| match links.contains(&(to, from)) {
-            // A link with equal faults in both directions is named once, without an arrow.
-            true => (from < to).then(|| format!("{from} {to}")),
-            false => Some(format!("{from} -> {to}")),
-        };
-        links.iter().filter_map(link).collect::<Vec<_>>().join(", ")
+        let mut names = Vec::new();
+        for &(from, to) in links {
+            if !links.contains(&(to, from)) {
+                names.push(format!("{from} -> {to}"));
+            } else if from < to {
+                // A link with equal faults in both directions is named once, without an arrow.
+                names.push(format!("{from} {to}"));
+            }
+        }
+        names.join(", ")
     };
     changed.iter().map(|(faults, links)| format!("{faults}: {}", in_words(links))).collect()
 }
