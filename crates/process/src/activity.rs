@@ -8,8 +8,8 @@ use splitbrain_core::base::thread_status::ThreadStatus;
 
 /// The most processes of one node that are examined.
 const MAX_PROCESSES: usize = 100;
-/// The processor time from which on a thread counts as computing. A thread that only starts on a busy machine has less.
-const LEAST_PROCESSOR_MS: u64 = 50;
+/// The CPU time from which on a thread counts as computing. A thread that only starts on a busy machine has less.
+const MIN_CPU_MS: u64 = 50;
 
 /// Returns whether a thread of a process below `guard` computes now.
 pub(super) fn computes_below(guard: Pid) -> bool {
@@ -34,5 +34,5 @@ pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
 
 fn computes(thread: &Path) -> bool {
     let status = fs::read_to_string(thread.join("stat")).ok().and_then(|text| ThreadStatus::parse(&text));
-    status.is_some_and(|status| status.state == 'R' && status.processor_ms >= LEAST_PROCESSOR_MS)
+    status.is_some_and(|status| status.state == 'R' && status.processor_ms >= MIN_CPU_MS)
 }

@@ -1,4 +1,4 @@
-//! Keeps the processes of programs that can begin anew. Where runs follow each other, as in a search, the next run
+//! Keeps the processes of programs that can start over. Where runs follow each other, as in a search, the next run
 //! reuses them, which spares the start of a program.
 
 use std::cell::{Cell, RefCell};
@@ -33,24 +33,24 @@ impl IdleNodes {
     }
 
     /// Returns the place in which the process of this node waits, whether it is there or not.
-    pub fn place(self: &Rc<Self>, name: NodeName, command: &[String], hash_seed: u64) -> IdlePlace {
-        IdlePlace { nodes: Rc::clone(self), place: (name, command.to_vec(), hash_seed) }
+    pub fn place(self: &Rc<Self>, name: NodeName, command: &[String], hash_seed: u64) -> IdleSlot {
+        IdleSlot { nodes: Rc::clone(self), place: (name, command.to_vec(), hash_seed) }
     }
 }
 
 /// The place in which the process of one node waits for the next run.
-pub(super) struct IdlePlace {
+pub(super) struct IdleSlot {
     nodes: Rc<IdleNodes>,
     place: Place,
 }
 
-impl IdlePlace {
+impl IdleSlot {
     /// Takes the process out, if there is one that is fit for another run.
     pub fn take(&self) -> Option<NodePipes> {
-        // A process that has died, or has put something out since the last run, cannot be used again.
+        // A process that has died, or has written something since the last run, cannot be used again.
         let taken = self.nodes.waiting.borrow_mut().remove(&self.place).filter(NodePipes::is_silent)?;
         self.nodes.were_reused.set(true);
-        Some(taken.begun_anew())
+        Some(taken.reset_for_next_run())
     }
 
     /// Puts the process of a node here.

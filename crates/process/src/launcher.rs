@@ -1,4 +1,4 @@
-//! Starts the process of a node that reads and writes lines: one of splitbrain's own, or a program of the user's.
+//! Starts the process of a node that reads and writes lines: a built-in one, or a user program.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -25,19 +25,19 @@ use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, OptionRequirement, Runtime, ServerProgram, fill_in};
 
+use crate::cpus::unpin;
 use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
 use crate::hash_seed::hash_seed;
 use crate::moved_files::NodeDirectories;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
-use crate::processors::leave_this_processor;
 use crate::shims::ShimFiles;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode};
 use crate::wall_clock_host::WallClockHost;
 use crate::watchdog::Watchdog;
 
-/// The longest text in which a guard says why it could not enter its folders.
+/// The longest text in which a guard says why it could not enter its directories.
 const MAX_REASON_BYTES: usize = 1024;
 
 /// Everything that it takes to start the process of one node, once or several times.
@@ -46,7 +46,7 @@ pub(super) struct Launcher {
     pub program: ServerProgram,
     /// The file for the node's standard error.
     pub log: PathBuf,
-    /// The folder for the files of a server.
+    /// The directory for the files of a server.
     pub data: Option<PathBuf>,
     /// Saves the user's files in `data`. It must end with the run, so it is not owned here.
     pub directories: Weak<NodeDirectories>,
@@ -65,12 +65,12 @@ pub(super) struct Launcher {
     pub confinement: Option<Rc<dyn Confinement>>,
 }
 
-/// What a node with private folders finds in them.
+/// What a node with private directories finds in them.
 pub(super) struct PrivateFolders<'a> {
     pub mounts: MountConfig,
     /// The `/tmp` of the node's last start.
     pub kept_tmp: Option<&'a OwnedFd>,
-    /// The option of `run` that cannot work without private folders.
+    /// The option of `run` that cannot work without private directories.
     pub needed_by: Option<&'static str>,
 }
 
@@ -105,10 +105,10 @@ impl PrivateFolders<'_> {
 
 /// Keeps programs that nobody trusts away from the machine and from each other.
 pub trait Confinement {
-    /// Makes the folder of a node, before any file is written there.
+    /// Makes the directory of a node, before any file is written there.
     ///
     /// # Errors
-    /// The folder cannot be made.
+    /// The directory cannot be made.
     fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
 
     /// Moves a node's copy of the program's directory into its data directory, where a simulated disk covers it.
@@ -117,10 +117,10 @@ pub trait Confinement {
     /// The files cannot be moved.
     fn move_copy(&self, node: NodeName, data: &std::path::Path) -> std::io::Result<()>;
 
-    /// Returns the words that run the words after them in confinement. The master has made all folders of the node.
+    /// Returns the words that run the words after them in confinement. The master has made all directories of the node.
     ///
     /// # Errors
-    /// A folder cannot be made.
+    /// A directory cannot be made.
     fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError>;
 }
 
@@ -130,11 +130,11 @@ impl Launcher {
         if self.name.is_server() { Some(&self.program.piped()?.words) } else { None }
     }
 
-    /// Returns how the program keeps time, or `None` if that is not known. Nodes of splitbrain's own accept lockstep.
+    /// Returns how the program keeps time, or `None` if that is not known. Built-in nodes accept lockstep.
     /// If an option needs the supervisor, no other runtime counts as known, so that a first start refuses it.
-    pub fn known_timekeeping(&self) -> Option<Runtime> {
+    pub fn known_runtime(&self) -> Option<Runtime> {
         let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| self.timekeeping.get(command));
-        known.filter(|way| *way == Runtime::Supervised || self.supervisor_option().is_none())
+        known.filter(|runtime| *runtime == Runtime::Supervised || self.supervisor_option().is_none())
     }
 
     /// Returns an option of this node that only the supervisor can apply.
@@ -143,12 +143,12 @@ impl Launcher {
     }
 
     /// Notes how the program keeps time, for its next starts.
-    pub fn note(&self, way: Runtime) {
-        if way == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
+    pub fn note(&self, runtime: Runtime) {
+        if runtime == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
             self.fallbacks.note_shim();
         }
         if let Some(command) = self.user_program() {
-            self.timekeeping.note(command, way);
+            self.timekeeping.note(command, runtime);
         }
     }
 
@@ -156,20 +156,20 @@ impl Launcher {
     ///
     /// # Errors
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
-    pub fn start(&self, way: Runtime) -> Result<NodePipes, SystemError> {
-        log::info!(target: PROCESSES, "{} t={} starts as {way:?}", self.name, self.beginning.now);
+    pub fn start(&self, runtime: Runtime) -> Result<NodePipes, SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts as {runtime:?}", self.name, self.beginning.now);
         match self.user_program() {
-            Some(program) => self.start_program(program, way),
+            Some(program) => self.start_program(program, runtime),
             None => self.spawn(self.built_in_command()?, NodeProcess::Node, ""),
         }
     }
 
     /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands.
     /// Returns the node's private directories.
-    /// Without `folders`, or if the kernel refuses them, the node has the folders of this machine.
+    /// Without `folders`, or if the kernel refuses them, the node has the directories of this machine.
     ///
     /// # Errors
-    /// See [`Launcher::start`]. The kernel may also refuse folders that an option needs.
+    /// See [`Launcher::start`]. The kernel may also refuse directories that an option needs.
     pub fn start_with_network(
         &self,
         network: NetworkConfig,
@@ -193,7 +193,7 @@ impl Launcher {
             }
             command.args(guarded.iter().map(|word| folders.renamed(&word.to_string_lossy())));
             command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
-            if let Some((pipes, directories)) = self.spawn_with_folders(command, &folders, config.clone())? {
+            if let Some((pipes, directories)) = self.spawn_with_directories(command, &folders, config.clone())? {
                 return Ok((pipes, Some(directories)));
             }
         }
@@ -204,7 +204,7 @@ impl Launcher {
 
     /// Starts a guard that enters private directories, and returns it with them.
     /// Returns `None` if the kernel refuses them, and no option needs them.
-    fn spawn_with_folders(
+    fn spawn_with_directories(
         &self,
         command: Command,
         folders: &PrivateFolders<'_>,
@@ -292,13 +292,13 @@ impl Launcher {
         }
     }
 
-    /// Starts a program that runs by the wall clock. The master's thread leaves its processor, because such programs
+    /// Starts a program that runs in real time. The master's thread leaves its CPU, because such programs
     /// work at the same time.
     ///
     /// # Errors
     /// See [`Launcher::start`].
-    pub fn start_by_wall_clock(&self) -> Result<WallClockHost, SystemError> {
-        leave_this_processor();
+    pub fn start_in_real_time(&self) -> Result<WallClockHost, SystemError> {
+        unpin();
         Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
     }
 
@@ -320,16 +320,16 @@ impl Launcher {
     }
 
     /// Starts a user program that has no network, under a guard.
-    fn start_program(&self, program: &[String], way: Runtime) -> Result<NodePipes, SystemError> {
+    fn start_program(&self, program: &[String], runtime: Runtime) -> Result<NodePipes, SystemError> {
         let mut command = self.guard_command()?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
-        if way == Runtime::Shim {
+        if runtime == Runtime::Shim {
             command.envs(self.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
         command.args(self.confining_command()?);
         let words = program.iter().map(|word| fill_in(word, self.name));
-        if way == Runtime::Supervised {
+        if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             return self.spawn_supervisor(command, &self.supervisor_config(None));
         }
@@ -338,7 +338,7 @@ impl Launcher {
         self.spawn(command, NodeProcess::Guard, &guard_config(guarded, None))
     }
 
-    /// Returns the command of a node of splitbrain's own.
+    /// Returns the command of a built-in node.
     fn built_in_command(&self) -> Result<Command, SystemError> {
         let (role, protocol, bug) = match &self.program {
             ServerProgram::Protocol(protocol) if self.name.is_server() => {
@@ -363,7 +363,7 @@ impl Launcher {
     /// Removes the files that a failed start of the program has left.
     ///
     /// # Errors
-    /// The folder cannot be emptied.
+    /// The directory cannot be emptied.
     pub fn forget_files(&self) -> Result<(), SystemError> {
         let Some(data) = &self.data else { return Ok(()) };
         if let Some(directories) = self.directories.upgrade() {
@@ -450,7 +450,7 @@ pub fn fix_environment(command: &mut Command) {
     command.env_clear().env("LANG", "C.UTF-8").env("LC_ALL", "C.UTF-8").env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.
     command.env("PYTHONUNBUFFERED", "1");
-    // Without the variable HOME, as in some containers, the user database has the folder.
+    // Without the variable HOME, as in some containers, the user database has the directory.
     command.envs(std::env::home_dir().map(|home| ("HOME", home)));
     command.envs(PLACES.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
 }

@@ -15,15 +15,16 @@
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
-//! - `idle.rs` keeps processes for the next run, and `processors.rs` chooses their CPUs.
-//! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets a
-//!   signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it listens
-//!   on a socket, and `stalled.rs` whether it can continue without input.
-//! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a node
-//!   has moved into its temporary directories, which `user_files.rs` recognizes.
-//!   `project_copy.rs` gives a node its own copy of the working directory.
+//! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs.
+//! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
+//!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
+//!   listens on a socket, and `stalled.rs` whether it can continue without input.
+//! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a
+//!   node has moved into its temporary directories, which `user_files.rs` recognizes. `project_copy.rs` gives a node
+//!   its own copy of the working directory.
 
 mod activity;
+mod cpus;
 mod fallbacks;
 mod file_times;
 mod hash_seed;
@@ -37,7 +38,6 @@ mod node_process;
 mod pipes;
 mod process;
 mod process_host;
-mod processors;
 mod project_copy;
 mod removal;
 mod shims;
@@ -51,11 +51,11 @@ mod wall_clock_host;
 mod wall_limit;
 mod watchdog;
 
+pub use cpus::keep_to_processor;
 pub use launcher::{Confinement, fix_environment};
 pub use moved_files::SAVED_FILES;
 pub use pipes::last_lines;
 pub use process::Processes;
-pub use processors::keep_to_processor;
 pub use removal::Removal;
 pub use signals::listen_for_signals;
 pub use timekeeping::TimeMode;

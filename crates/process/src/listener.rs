@@ -46,7 +46,7 @@ pub(super) struct ListenerMonitor {
 }
 
 impl ListenerMonitor {
-    /// Returns `None` for a node of splitbrain's own.
+    /// Returns `None` for a built-in node.
     pub fn new(name: NodeName, process: NodeProcess, runtime: Runtime) -> Option<Self> {
         let NodeProcess::Guard(guard) = process else { return None };
         let has_shim = runtime == Runtime::Shim;

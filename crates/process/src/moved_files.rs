@@ -120,7 +120,7 @@ impl Drop for NodeDirectories {
     }
 }
 
-/// A file of the user's in a directory of a node.
+/// A user file in a directory of a node.
 struct MovedFile {
     /// Its path for this process, and for the user.
     source: PathBuf,

@@ -1,4 +1,4 @@
-//! Parses and checks the lines of nodes. The master trusts none of them, because a program of the user's may put out
+//! Parses and checks the lines of nodes. The master trusts none of them, because a user program may write
 //! anything.
 
 use std::borrow::Cow;
@@ -35,8 +35,8 @@ pub(super) enum NodeLine {
 /// The senders that a node may name in its lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Speaker {
-    /// Only itself. The node is one of splitbrain's own, whose messages are valid JSON.
-    Ours,
+    /// Only itself. The node is built in, whose messages are valid JSON.
+    BuiltIn,
     /// Only itself.
     Itself,
     /// Anybody, as in Maelstrom, where a node may forward a request in the name of its client.
@@ -105,7 +105,7 @@ fn parse_body<'a, B: Deserialize<'a>>(body: &'a str) -> Result<B, String> {
     serde_json::from_str(body).map_err(|error| reason_in_body(body, &error))
 }
 
-/// Parses a line that the node `name` puts out in a step.
+/// Parses a line that the node `name` writes in a step.
 pub(super) fn parse(name: &str, line: &[u8], speaker: Speaker) -> Result<NodeLine, ProtocolError> {
     if let Some(read) = parse_common(name, line, speaker) {
         return Ok(read);
@@ -124,7 +124,7 @@ pub(super) fn parse(name: &str, line: &[u8], speaker: Speaker) -> Result<NodeLin
 }
 
 /// Parses a line whose envelope is written exactly as splitbrain writes it. That spares a second parse of the body, and
-/// most of the time of a step goes into parsing. Returns `None` for any other line, and for one with a mistake.
+/// most of the time of a step goes into parsing. Returns `None` for any other line, and for one with an error.
 fn parse_common(name: &str, line: &[u8], speaker: Speaker) -> Option<NodeLine> {
     let text = std::str::from_utf8(line).ok()?;
     let rest = text.strip_prefix(r#"{"src":""#)?.strip_prefix(name)?.strip_prefix(r#"","dest":""#)?;
@@ -135,7 +135,7 @@ fn parse_common(name: &str, line: &[u8], speaker: Speaker) -> Option<NodeLine> {
     };
     let body = rest.strip_suffix('}').filter(|body| body.starts_with('{'))?;
     let kind = kind_of(body).ok()?;
-    if speaker != Speaker::Ours && ![CLOCK, MASTER, DISK].contains(&destination) {
+    if speaker != Speaker::BuiltIn && ![CLOCK, MASTER, DISK].contains(&destination) {
         // The master does not read messages between nodes, but a message that is no JSON must not reach another node.
         serde_json::from_str::<IgnoredAny>(body).ok()?;
     }

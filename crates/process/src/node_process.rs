@@ -10,9 +10,9 @@ use splitbrain_sim::cluster::Interruption;
 /// terminal do not reach it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeProcess {
-    /// A node of splitbrain's own, which starts no processes.
+    /// A built-in node, which starts no processes.
     Node(Pid),
-    /// The guard of a program of the user's. It ends the program with everything that the program has started.
+    /// The guard of a user program. It ends the program with everything that the program has started.
     Guard(Pid),
 }
 
@@ -50,10 +50,10 @@ impl NodeProcess {
         }
     }
 
-    /// Returns whether this is one of splitbrain's own programs. They put nothing out between two steps, and no other
+    /// Returns whether this is a built-in program. Those write nothing between two steps, and no other
     /// process has their pipes.
     #[must_use]
-    pub fn is_ours(self) -> bool {
+    pub fn is_built_in(self) -> bool {
         matches!(self, Self::Node(_))
     }
 

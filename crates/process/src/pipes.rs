@@ -1,7 +1,7 @@
 //! A node's process and its pipes: lines go in, lines come out, and the process ends somehow.
 //!
 //! An exchange is one line to the node, and the lines that the node answers. The node of a user may do anything: it may
-//! put lines out that nobody asked for, close its pipes, die, or leave processes that keep its pipes open. Each case
+//! write lines that nobody asked for, close its pipes, die, or leave processes that keep its pipes open. Each case
 //! ends in an error that says what happened.
 
 use std::fs::File;
@@ -29,9 +29,9 @@ use splitbrain_sim::cluster::{
 };
 
 use crate::activity::computes_below;
+use crate::cpus::allowed_cpus;
 use crate::listener::ListenerMonitor;
 use crate::node_process::NodeProcess;
-use crate::processors::allowed_processors;
 use crate::watchdog::Watchdog;
 
 /// The most bytes of a log that are read for its last lines.
@@ -144,7 +144,7 @@ impl NodePipes {
     }
 
     /// Returns an error if the node has closed its input and lives on. A dead node is no error here: the master first
-    /// reads what the node put out before, and then finds the end of its output.
+    /// reads what the node wrote before, and then finds the end of its output.
     fn explain_closed_input(&mut self) -> Result<(), ProtocolError> {
         self.wait_for(EXIT_WAIT).map(|_| ()).ok_or(ProtocolError::ClosedInput)
     }
@@ -199,7 +199,7 @@ impl NodePipes {
     /// Waits until there is something to read, or the node has died. The end of the pipe alone does not show that: a
     /// process that the node has started may outlive it, and keep the pipe open.
     fn await_output(&mut self) -> Result<(), ProtocolError> {
-        if self.process.is_ours() {
+        if self.process.is_built_in() {
             return Ok(());
         }
         while !self.is_readable(PollTimeout::from(SILENCE_MS)) {
@@ -248,7 +248,7 @@ impl NodePipes {
         }
     }
 
-    /// Returns the error of a node that did something between two exchanges: it put a line out, or died.
+    /// Returns the error of a node that did something between two exchanges: it wrote a line, or died.
     fn explain_unexpected_output(&mut self) -> ProtocolError {
         let Some(line) = self.unexpected_line() else { return self.explain_end() };
         LineProblem::AfterDone.of(line)
@@ -260,7 +260,7 @@ impl NodePipes {
         for _ in 0..UNEXPECTED_READS {
             let is_enough = self.line.ends_with(b"\n") || self.line.len() > limits::QUOTED_BYTES;
             let has_more = || !self.output.buffer().is_empty() || self.is_readable(PollTimeout::from(SILENCE_MS));
-            if is_enough || !has_more() || self.read_on() == 0 {
+            if is_enough || !has_more() || self.read_chunk() == 0 {
                 break;
             }
         }
@@ -273,7 +273,7 @@ impl NodePipes {
 
     /// Appends what has arrived of the next line to `line`, after at most one read. Returns the number of bytes, which
     /// is 0 at the end of the pipe.
-    fn read_on(&mut self) -> usize {
+    fn read_chunk(&mut self) -> usize {
         while self.output.fill_buf().is_err_and(|error| error.kind() == io::ErrorKind::Interrupted) {}
         let available = self.output.buffer();
         let length = memchr::memchr(b'\n', available).map_or(available.len(), |end| end + 1);
@@ -331,7 +331,7 @@ impl NodePipes {
     /// Sends lines whose exchanges have not begun, as far as the pipe has room for them. Returns the number of bytes
     /// that were sent.
     pub fn send_ahead(&mut self, lines: &[u8]) -> usize {
-        if !self.process.is_ours() && self.is_readable(PollTimeout::ZERO) {
+        if !self.process.is_built_in() && self.is_readable(PollTimeout::ZERO) {
             return 0;
         }
         // An error is ignored here, and found when the first of these exchanges begins.
@@ -351,13 +351,13 @@ impl NodePipes {
     /// Begins an exchange, and sends its line, which ends with a line break.
     ///
     /// # Errors
-    /// The node has put out a line since the last exchange, is dead, or has closed its input.
+    /// The node has written a line since the last exchange, is dead, or has closed its input.
     pub fn send(&mut self, line: &[u8]) -> Result<(), ProtocolError> {
         let is_first = self.given.is_empty();
         self.note_given(line);
         // Before the first exchange this check would depend on how fast the program starts. A line that comes too early
         // is then found in the answer.
-        if !is_first && !self.process.is_ours() && self.is_readable(PollTimeout::ZERO) {
+        if !is_first && !self.process.is_built_in() && self.is_readable(PollTimeout::ZERO) {
             return Err(self.explain_unexpected_output());
         }
         self.send_rest(line)
@@ -373,7 +373,7 @@ impl NodePipes {
             if self.output.buffer().is_empty() {
                 self.await_output()?;
             }
-            let count = self.read_on();
+            let count = self.read_chunk();
             if self.line.len() > limits::LINE_BYTES + usize::from(self.line.ends_with(b"\n")) {
                 return Err(LineProblem::TooLong.of(Quoted::beginning_of(&self.line)));
             }
@@ -387,7 +387,7 @@ impl NodePipes {
     /// Ends an exchange.
     ///
     /// # Errors
-    /// The node has put out more lines than belong to the exchange.
+    /// The node has written more lines than belong to the exchange.
     pub fn finish(&mut self) -> Result<(), ProtocolError> {
         self.watchdog.end();
         if self.output.buffer().is_empty() { Ok(()) } else { Err(self.explain_unexpected_output()) }
@@ -400,7 +400,7 @@ impl NodePipes {
 
     /// See [`Host::kill`](splitbrain_sim::cluster::Host::kill).
     pub fn kill(&mut self) {
-        // The node may have died in a step, and the run may go on after that.
+        // The node may have died in a step, and the run may continue after that.
         self.watchdog.end();
         // After the end of a process its number may belong to another one, so only a living one is killed.
         if let Ok(None) = self.child.try_wait() {
@@ -451,7 +451,7 @@ impl NodePipes {
             if self.is_silent() {
                 return Ok(None);
             }
-            if self.read_on() == 0 {
+            if self.read_chunk() == 0 {
                 return Err(self.explain_end());
             }
             if self.line.len() > limits::LINE_BYTES + usize::from(self.line.ends_with(b"\n")) {
@@ -461,7 +461,7 @@ impl NodePipes {
         Ok(Some(&self.line[..self.line.len() - 1]))
     }
 
-    /// Returns file descriptors that are ready when the node has put something out, and, if `wants_room` is set, when
+    /// Returns file descriptors that are ready when the node has written something, and, if `wants_room` is set, when
     /// it can take more input.
     pub fn poll_fds(&self, wants_room: bool) -> Vec<PollFd<'_>> {
         let mut fds = vec![PollFd::new(self.output.get_ref().as_fd(), PollFlags::POLLIN)];
@@ -471,13 +471,13 @@ impl NodePipes {
         fds
     }
 
-    /// Binds the process to the processors of the calling thread. A message to the same processor arrives soonest.
+    /// Binds the process to the CPUs of the calling thread. A message to the same CPU arrives soonest.
     pub fn join_master(&self) {
         match self.process {
             NodeProcess::Node(process) => {
-                let processors = sched_getaffinity(Pid::from_raw(0));
+                let cpus = sched_getaffinity(Pid::from_raw(0));
                 // An error is ignored: it only costs speed.
-                let _ = processors.and_then(|processors| sched_setaffinity(process, &processors));
+                let _ = cpus.and_then(|cpus| sched_setaffinity(process, &cpus));
             }
             NodeProcess::Guard(_) => self.process.send(container::JOIN_PROCESSOR),
         }
@@ -490,13 +490,13 @@ impl NodePipes {
         signal.is_some_and(|signal| signal != Signal::SIGABRT as i32)
     }
 
-    /// Returns whether the node is alive and has put out nothing that was not read.
+    /// Returns whether the node is alive and has written nothing that was not read.
     pub fn is_silent(&self) -> bool {
         self.output.buffer().is_empty() && !self.is_readable(PollTimeout::ZERO)
     }
 
-    /// Prepares the process for the next run, in which its log begins anew.
-    pub fn begun_anew(mut self) -> Self {
+    /// Prepares the process for the next run, in which its log starts over.
+    pub fn reset_for_next_run(mut self) -> Self {
         self.log = None;
         self.given.clear();
         self
@@ -505,9 +505,9 @@ impl NodePipes {
     /// See [`Host::close`](splitbrain_sim::cluster::Host::close).
     pub fn close(&mut self) {
         if let (NodeProcess::Node(process), Ok(None)) = (self.process, self.child.try_wait()) {
-            // The exit of a process takes as long as many steps, and all nodes exit now, so all processors help.
-            let _ = sched_setaffinity(process, &allowed_processors());
-            // A node of splitbrain's own has nothing to finish, because it writes its records before it answers.
+            // The exit of a process takes as long as many steps, and all nodes exit now, so all CPUs help.
+            let _ = sched_setaffinity(process, &allowed_cpus());
+            // A built-in node has nothing to finish, because it writes its records before it answers.
             self.process.end();
             self.is_ended = true;
         }
@@ -543,7 +543,7 @@ impl NodePipes {
     /// Appends to `text` what a user program has written to its standard error since the last call. Of a
     /// long text, later calls return the rest. Returns the offsets between which the log has grown, if it has.
     pub fn read_log(&mut self, text: &mut String) -> Option<[u64; 2]> {
-        if self.process.is_ours() {
+        if self.process.is_built_in() {
             return None;
         }
         // Errors are ignored: the log is only shown to people, and does not change the run.
@@ -571,9 +571,9 @@ impl HostedProcess for NodePipes {
     }
 
     fn full_disk(&self) -> Option<SystemError> {
-        let folder = self.stderr.parent()?;
-        let attempt = || format!("write the files of a node in {}", folder.display());
-        container::full_file_system(folder).map(SystemError::while_trying(attempt))
+        let directory = self.stderr.parent()?;
+        let attempt = || format!("write the files of a node in {}", directory.display());
+        container::full_file_system(directory).map(SystemError::while_trying(attempt))
     }
 
     fn listener(&self) -> Option<Transport> {
@@ -600,7 +600,7 @@ impl Drop for NodePipes {
     }
 }
 
-/// Returns the last lines of a log that stand behind the byte `start`.
+/// Returns the last lines of a log that follow the byte `start`.
 #[must_use]
 pub fn last_lines(log: &Path, start: u64) -> Vec<String> {
     // An error is ignored, so that it does not hide the one that these lines are to explain.

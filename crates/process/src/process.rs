@@ -1,6 +1,6 @@
 //! Starts nodes as processes, each in a process group of its own.
 //!
-//! `launcher.rs` starts nodes that read and writes lines, and `starting.rs` finds out how programs of users run.
+//! `launcher.rs` starts nodes that read and writes lines, and `starting.rs` finds out how user programs run.
 //! Programs with a network of their own are started here.
 
 use std::cell::{OnceCell, RefCell};
@@ -31,6 +31,7 @@ use splitbrain_sim::cluster::{
     ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
+use crate::cpus::{on_all_cpus, pin_to_current_cpu, pin_to_nth_cpu, unpin};
 use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
@@ -41,7 +42,6 @@ use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
-use crate::processors::{leave_this_processor, on_all_processors, stay_on_processor, stay_on_this_processor};
 use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
 use crate::starting;
@@ -55,7 +55,7 @@ const LOCALHOST: &str = "network=localhost";
 /// Starts nodes as processes.
 pub struct Processes {
     executable: PathBuf,
-    /// The folder in which each node has a folder of its name.
+    /// The directory in which each node has a directory of its name.
     nodes: PathBuf,
     step_limit: Duration,
     /// `None` until the first node starts.
@@ -74,27 +74,27 @@ pub struct Processes {
     /// The data directory of each server that runs a user's program without a network.
     plain_directories: BTreeMap<NodeName, Rc<NodeDirectories>>,
     user_files: Rc<RefCell<UserFiles>>,
-    /// Whether nodes find the folder of all nodes as [`FOLDER_OF_NODES`].
+    /// Whether nodes find the directory of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
-    /// Whether the kernel has refused to give a node in virtual time private folders.
-    refuses_folders: bool,
+    /// Whether the kernel has refused to give a node in virtual time private directories.
+    lacks_private_directories: bool,
     fallbacks: HostFallbacks,
     hosts: HostsFile,
     /// Why programs with a network cannot run in virtual time here, if somebody has asked: the inner `None` means that they
     /// can.
-    refusal_of_steps: Rc<OnceCell<Option<String>>>,
+    supervisor_refusal: Rc<OnceCell<Option<String>>>,
     /// The processes that earlier runs have left for the next one, if runs follow each other.
     idle: Option<Rc<IdleNodes>>,
-    /// The name of the bug that splitbrain's own servers have.
+    /// The name of the bug that built-in servers have.
     planted_bug: Option<&'static str>,
-    /// The number of this thread, if several threads carry out runs at the same time.
+    /// The number of this thread, if several threads execute runs at the same time.
     worker: Option<usize>,
     confinement: Option<Rc<dyn Confinement>>,
 }
 
 impl Processes {
-    /// Binds the calling thread to the processor on which it runs, and starts nodes there with `executable`, which must
-    /// be the master's own program. A node keeps its files in a folder of its name below `nodes`. A step may take
+    /// Binds the calling thread to the CPU on which it runs, and starts nodes there with `executable`, which must
+    /// be the master's own program. A node keeps its files in a directory of its name below `nodes`. A step may take
     /// `step_limit` of wall time. The nodes are killed when this thread ends.
     #[must_use]
     pub fn on_this_processor(
@@ -103,7 +103,7 @@ impl Processes {
         step_limit: Duration,
         interruption: Interruption,
     ) -> Self {
-        stay_on_this_processor();
+        pin_to_current_cpu();
         Self::new(executable, nodes, step_limit, interruption)
     }
 
@@ -125,10 +125,10 @@ impl Processes {
             plain_directories: BTreeMap::new(),
             user_files: Rc::new(RefCell::new(UserFiles::new())),
             renames_nodes: false,
-            refuses_folders: false,
+            lacks_private_directories: false,
             fallbacks: HostFallbacks::default(),
             hosts: HostsFile::new(absolute.join("hosts")),
-            refusal_of_steps: Rc::default(),
+            supervisor_refusal: Rc::default(),
             idle: None,
             planted_bug: None,
             worker: None,
@@ -136,37 +136,37 @@ impl Processes {
         }
     }
 
-    /// Lets later runs reuse the processes of programs that can begin anew.
+    /// Lets later runs reuse the processes of programs that can start over.
     #[must_use]
     pub fn with_idle_nodes(self) -> Self {
         Self { idle: Some(Rc::default()), ..self }
     }
 
-    /// Gives later runs a processor of their own for each `worker`, the number of a thread that carries out runs.
+    /// Gives later runs a CPU of their own for each `worker`, the number of a thread that executes runs.
     #[must_use]
     pub fn for_worker(self, worker: usize) -> Self {
         Self { worker: Some(worker), ..self }
     }
 
-    /// Confines all programs of users, in this run.
+    /// Confines all user programs, in this run.
     #[must_use]
     pub fn confined_by(self, confinement: Rc<dyn Confinement>) -> Self {
         Self { confinement: Some(confinement), ..self }
     }
 
-    /// Plants a bug in splitbrain's own servers: one of `planted::BUGS` in splitbrain-explore.
+    /// Plants a bug in built-in servers: one of `planted::BUGS` in splitbrain-explore.
     #[must_use]
     pub fn with_planted_bug(self, planted_bug: Option<&'static str>) -> Self {
         Self { planted_bug, ..self }
     }
 
-    /// Sets how time passes in the run. By the wall clock nodes get several messages at once and work at the same time,
-    /// so the calling thread leaves its processor.
+    /// Sets how time passes in the run. In real time nodes get several messages at once and work at the same time,
+    /// so the calling thread leaves its CPU.
     #[must_use]
     pub fn with_time(mut self, mode: TimeMode) -> Self {
         self.timekeeping.mode = mode;
         if mode == TimeMode::Wall {
-            leave_this_processor();
+            unpin();
         }
         self
     }
@@ -176,15 +176,15 @@ impl Processes {
         self.idle.as_ref().is_some_and(|idle| idle.forget())
     }
 
-    /// Prepares the next run: empties the folders of the nodes, and keeps what was learned about programs.
+    /// Prepares the next run: empties the directories of the nodes, and keeps what was learned about programs.
     ///
     /// # Errors
     /// The files of the last run cannot be removed.
     pub fn for_next_run(&self) -> Result<Self, SystemError> {
         if let Some(worker) = self.worker {
-            // A program that runs by the wall clock may have made the thread leave its processor. The process id lets
-            // searches that run side by side on this machine begin with different processors.
-            stay_on_processor(worker + std::process::id() as usize);
+            // A program that runs in real time may have made the thread leave its CPU. The process id lets
+            // searches that run side by side on this machine begin with different CPUs.
+            pin_to_nth_cpu(worker + std::process::id() as usize);
         }
         self.file_times.remove();
         self.user_files.borrow_mut().forget_found();
@@ -198,26 +198,27 @@ impl Processes {
             planted_bug: self.planted_bug,
             worker: self.worker,
             user_files: Rc::clone(&self.user_files),
-            refusal_of_steps: Rc::clone(&self.refusal_of_steps),
+            supervisor_refusal: Rc::clone(&self.supervisor_refusal),
             ..Self::new(self.executable.clone(), self.nodes.clone(), self.step_limit, self.interruption.clone())
         })
     }
 
-    /// Empties the folders of the nodes. A log is emptied and not removed, because an idle process still writes to it.
+    /// Empties the directories of the nodes. A log is emptied and not removed, because an idle process still writes to
+    /// it.
     fn forget_nodes(&self) -> io::Result<()> {
         let entries = match fs::read_dir(&self.nodes) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             entries => entries?,
         };
         for entry in entries {
-            let folder = entry?.path();
-            if !folder.is_dir() {
+            let directory = entry?.path();
+            if !directory.is_dir() {
                 continue;
             }
             for name in ["data", "files"] {
-                remove_tree(&folder.join(name))?;
+                remove_tree(&directory.join(name))?;
             }
-            let log = folder.join("log");
+            let log = directory.join("log");
             if log.exists() {
                 fs::write(log, "")?;
             }
@@ -232,12 +233,12 @@ impl Processes {
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }
 
-    /// Returns the folder with all files of a node, which outlive its process.
-    fn folder_of(&self, name: NodeName) -> PathBuf {
+    /// Returns the directory with all files of a node, which outlive its process.
+    fn directory_of(&self, name: NodeName) -> PathBuf {
         self.nodes.join(name.to_string())
     }
 
-    /// Makes the folders of a node, and returns what starts its process.
+    /// Makes the directories of a node, and returns what starts its process.
     fn launcher(
         &mut self,
         name: NodeName,
@@ -246,17 +247,17 @@ impl Processes {
         disk: Option<&DiskSetup>,
     ) -> Result<Launcher, SystemError> {
         open_files::raise_limit_if_near();
-        let folder = self.folder_of(name);
-        // Clients are splitbrain's own, unless they have a network, in which they run commands of the user's.
+        let directory = self.directory_of(name);
+        // Clients are built in, unless they have a network, in which they run user commands.
         if (name.is_server() || program.networked().is_some())
             && let Some(confinement) = &self.confinement
         {
             confinement.prepare(name)?;
         }
-        make_folder(&folder)?;
+        create_directory(&directory)?;
         let data = if name.is_server() {
-            let data = folder.join("data");
-            make_folder(&data)?;
+            let data = directory.join("data");
+            create_directory(&data)?;
             // Absolute, because a program may change its working directory.
             Some(
                 std::path::absolute(data)
@@ -273,7 +274,7 @@ impl Processes {
         Ok(Launcher {
             name,
             program: program.clone(),
-            log: folder.join("log"),
+            log: directory.join("log"),
             data,
             directories: self.plain_directories.get(&name).map(Rc::downgrade).unwrap_or_default(),
             executable: self.executable.clone(),
@@ -285,12 +286,12 @@ impl Processes {
             interruption: self.interruption.clone(),
             planted_bug: self.planted_bug,
             beginning,
-            disk: disk.map(|setup| self.undo_logs.file_in(&folder).map(|log| (setup.clone(), log))).transpose()?,
+            disk: disk.map(|setup| self.undo_logs.file_in(&directory).map(|log| (setup.clone(), log))).transpose()?,
             confinement: self.confinement.clone(),
         })
     }
 
-    /// Starts the process of a node that is spawned later, unless the node can go on with an idle process.
+    /// Starts the process of a node that is spawned later, unless the node can continue with an idle process.
     fn start_early(
         &mut self,
         name: NodeName,
@@ -299,7 +300,7 @@ impl Processes {
     ) -> Result<(), SystemError> {
         let launcher = self.launcher(name, program, beginning, None)?;
         let is_idle = |words| self.idle.as_ref().is_some_and(|idle| idle.has(name, words));
-        let start = starting::expected_timekeeping(&launcher);
+        let start = starting::expected_runtime(&launcher);
         // A supervisor must know its disk before the program starts.
         let must_wait = start == Runtime::RealTime || start == Runtime::Supervised && beginning.may_have_disk;
         if !must_wait && !launcher.user_program().is_some_and(is_idle) {
@@ -333,7 +334,7 @@ impl Spawner for Processes {
     }
 
     fn files(&mut self, name: NodeName) -> NodeFiles {
-        NodeFiles::Folder(self.folder_of(name).join("data"))
+        NodeFiles::Folder(self.directory_of(name).join("data"))
     }
 
     fn files_of_socket_program(&self, name: NodeName) -> Option<NodeFiles> {
@@ -370,7 +371,7 @@ impl Spawner for Processes {
     ) -> Result<(), SystemError> {
         if let Some(program) = program.networked() {
             self.add_to_hosts(names, program)?;
-            if self.runs_in_steps(program)? {
+            if self.uses_supervisor(program)? {
                 return Ok(());
             }
             for name in names {
@@ -386,9 +387,9 @@ impl Spawner for Processes {
         if names.len() < 2 || is_unknown && has_other_names && names.iter().any(|name| name.is_server()) {
             return Ok(());
         }
-        // The start of a program takes long, so all processors help. A program that has begun joins the master's
-        // processor.
-        on_all_processors(|| {
+        // The start of a program takes long, so all CPUs help. A program that has begun joins the master's
+        // CPU.
+        on_all_cpus(|| {
             for name in names {
                 self.start_early(*name, program, beginning)?;
             }
@@ -399,10 +400,10 @@ impl Spawner for Processes {
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
         let NodeStart { name, program, lines, beginning, disk, .. } = node;
         if let Some(networked) = program.networked() {
-            if self.runs_in_steps(networked)? {
+            if self.uses_supervisor(networked)? {
                 self.add_to_hosts(&[name], networked)?;
                 let launcher = self.launcher(name, program, beginning, disk)?;
-                return self.spawn_in_steps(&launcher, networked, lines);
+                return self.spawn_supervised(&launcher, networked, lines);
             }
             return self.spawn_networked(name, networked);
         }
@@ -445,7 +446,7 @@ impl Processes {
         let log_start = started.log_start;
         let (child, network, directories) = started.await_network(name)?;
         self.keep_directories(name, Some(directories));
-        let log = self.folder_of(name).join("log");
+        let log = self.directory_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
         let pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
         let signs = ReadinessSigns::of(program, name)?;
@@ -458,7 +459,7 @@ impl Processes {
     ///
     /// # Errors
     /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
-    fn runs_in_steps(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
+    fn uses_supervisor(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
         let mode = self.timekeeping.mode;
         let wants_virtual_time = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
         let option = program.option_requiring(OptionRequirement::PrivateDirectories);
@@ -477,7 +478,7 @@ impl Processes {
             return in_real_time(if has_outside { "`outside` selects real time" } else { "this run uses real time" });
         }
         let executable = &self.executable;
-        let refusal = self.refusal_of_steps.get_or_init(|| {
+        let refusal = self.supervisor_refusal.get_or_init(|| {
             let test = node_command(executable, std::process::id()).arg("test-supervisor").output();
             let said = |output: Output| String::from_utf8_lossy(&output.stderr).trim().to_owned();
             match test {
@@ -502,7 +503,7 @@ impl Processes {
     }
 
     /// Starts a server, or a client in which commands can run, under a supervisor.
-    fn spawn_in_steps(
+    fn spawn_supervised(
         &mut self,
         launcher: &Launcher,
         program: &NodeSpec,
@@ -510,14 +511,14 @@ impl Processes {
     ) -> Result<Box<dyn Host>, SystemError> {
         let name = launcher.name;
         let data = self.data_of(name);
-        make_folder(&data)?;
+        create_directory(&data)?;
         self.before_command(program.words_of(name.kind));
-        let commands = self.folder_of(name).join("commands");
-        // Those of the last life are over.
+        let commands = self.directory_of(name).join("commands");
+        // Those of the last incarnation are over.
         let _ = remove_tree(&commands);
-        make_folder(&commands)?;
+        create_directory(&commands)?;
         let commands = std::path::absolute(&commands).unwrap_or(commands);
-        // Whether the folder can be renamed is not known before the start.
+        // Whether the directory can be renamed is not known before the start.
         let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
@@ -537,16 +538,16 @@ impl Processes {
         }
         if !words.is_empty() {
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
-            let folder = match &program.folder {
+            let directory = match &program.folder {
                 WorkingDirectory::Copy(Some(inside)) => Some(data.join(fill_in(inside)).display().to_string()),
                 other => other.path().map(fill_in),
             };
-            if let Some(folder) = folder {
-                // The folder of a confined program is none of this machine.
+            if let Some(directory) = directory {
+                // The directory of a confined program is none of this machine.
                 if self.confinement.is_none() {
-                    check_working_directory(&folder, name)?;
+                    check_working_directory(&directory, name)?;
                 }
-                network.working_directory = Some(folder.into());
+                network.working_directory = Some(directory.into());
             }
         }
         match &program.access {
@@ -561,20 +562,20 @@ impl Processes {
             Some(Access::Gateway(..) | Access::Commands(_)) | None => {}
         }
         let log_start = launcher.log_length();
-        let folder = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
+        let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
         let private = PrivateFolders {
             mounts: MountConfig {
                 name: name.to_string(),
-                shared: self.shared_folders(folder.as_deref()),
+                shared: self.shared_directories(directory.as_deref()),
                 nodes: self.absolute_nodes().into(),
                 user: program.options.user.clone(),
             },
             kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp),
             needed_by: program.option_requiring(OptionRequirement::PrivateDirectories),
         };
-        let private = if self.refuses_folders && private.needed_by.is_none() { None } else { Some(private) };
+        let private = if self.lacks_private_directories && private.needed_by.is_none() { None } else { Some(private) };
         let (pipes, directories) = launcher.start_with_network(network, &variables, &words, private)?;
-        self.refuses_folders = directories.is_none();
+        self.lacks_private_directories = directories.is_none();
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
@@ -614,18 +615,19 @@ impl Processes {
         std::path::absolute(&self.nodes).unwrap_or_else(|_| self.nodes.clone())
     }
 
-    /// Returns the folder `{data}` of a server. It is not [`Spawner::files`], where servers that speak the node protocol
-    /// keep what they report to the master.
+    /// Returns the directory `{data}` of a server. It is not [`Spawner::files`], where servers that speak the node
+    /// protocol keep what they report to the master.
     fn data_of(&self, name: NodeName) -> PathBuf {
-        let data = self.folder_of(name).join("files");
+        let data = self.directory_of(name).join("files");
         std::path::absolute(&data).unwrap_or(data)
     }
 
-    /// Returns the folders that stay shared even if they are in `/tmp`, which each node has of its own: nodes and the user
-    /// exchange files in them. `folder` is where the program begins. A folder that this user cannot reach is left out.
-    fn shared_folders(&self, folder: Option<&str>) -> Vec<RawPath> {
-        let shared = [Some(Path::new(".")), Some(self.nodes.as_path()), folder.map(Path::new)];
-        shared.into_iter().flatten().filter_map(|folder| folder.canonicalize().ok()).map(RawPath::from).collect()
+    /// Returns the directories that stay shared even if they are in `/tmp`, which each node has of its own: nodes and
+    /// the user exchange files in them. `folder` is where the program begins. A directory that this user cannot reach
+    /// is left out.
+    fn shared_directories(&self, directory: Option<&str>) -> Vec<RawPath> {
+        let shared = [Some(Path::new(".")), Some(self.nodes.as_path()), directory.map(Path::new)];
+        shared.into_iter().flatten().filter_map(|directory| directory.canonicalize().ok()).map(RawPath::from).collect()
     }
 
     /// Starts a server, or a client in which commands can run.
@@ -635,25 +637,25 @@ impl Processes {
         let mut words = program.words.clone();
         words.extend(program.environment.iter().map(|(_, value)| value).chain(program.folder.path()).cloned());
         self.before_command(&words);
-        // Programs that run by the wall clock work at the same time.
-        leave_this_processor();
+        // Programs that run in real time work at the same time.
+        unpin();
         let data = self.data_of(name);
-        make_folder(&data)?;
-        let log = open_log(&self.folder_of(name).join("log"))?;
+        create_directory(&data)?;
+        let log = open_log(&self.directory_of(name).join("log"))?;
         let mut command = node_command(&self.executable, std::process::id());
         fix_environment(&mut command);
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard-with-network", "--"]);
         let fill_in = |word: &String| Spawner::fill_in(self, word, name);
-        let folder = if name.is_server() { program.folder.path().map(fill_in) } else { None };
-        if let Some(folder) = &folder {
-            check_working_directory(folder, name)?;
-            command.current_dir(folder);
+        let directory = if name.is_server() { program.folder.path().map(fill_in) } else { None };
+        if let Some(directory) = &directory {
+            check_working_directory(directory, name)?;
+            command.current_dir(directory);
         }
         let place = NetworkPlace {
             name: name.to_string(),
             address: address_of(name),
             hosts: RawPath::from(&self.hosts.path),
-            shared: self.shared_folders(folder.as_deref()),
+            shared: self.shared_directories(directory.as_deref()),
             outside: program.outside.iter().map(|service| self.hosts.route_to(service)).collect(),
         };
         if name.is_server() {
@@ -669,7 +671,7 @@ fn check_working_directory(path: &str, node: NodeName) -> Result<(), SystemError
     fs::read_dir(path).map(drop).map_err(SystemError::while_trying(attempt))
 }
 
-fn make_folder(path: &Path) -> Result<(), SystemError> {
+fn create_directory(path: &Path) -> Result<(), SystemError> {
     fixed_modes::create_dir_all(path)
         .map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))
 }

@@ -1,4 +1,4 @@
-//! The host of a node in a process that works in steps: splitbrain's own nodes, and programs that accept lockstep
+//! The host of a node in a process that works in steps: built-in nodes, and programs that accept lockstep
 //! themselves or through a shim.
 
 use serde_json::json;
@@ -17,7 +17,7 @@ use splitbrain_sim::cluster::{
     SupervisorControl,
 };
 
-use crate::idle::IdlePlace;
+use crate::idle::IdleSlot;
 use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
 use crate::pipes::NodePipes;
 
@@ -41,10 +41,10 @@ pub(super) struct ProcessHost {
     agreement: Option<Consistency>,
     wants_log: bool,
     ahead: LinesAhead,
-    /// Whether the program has promised to begin anew when it gets another `init`.
-    can_begin_anew: bool,
+    /// Whether the program has promised to start over when it gets another `init`.
+    can_reset: bool,
     /// The place in which the process waits for the next run, if there may be one.
-    next_run: Option<IdlePlace>,
+    next_run: Option<IdleSlot>,
     /// Whether a supervisor simulates the disk.
     has_disk: bool,
     /// What a supervisor has reported, until it is taken.
@@ -94,7 +94,7 @@ impl ProcessHost {
         pipes: NodePipes,
         runtime: Runtime,
         lines: LineCapture,
-        next_run: Option<IdlePlace>,
+        next_run: Option<IdleSlot>,
     ) -> Self {
         Self {
             name,
@@ -105,7 +105,7 @@ impl ProcessHost {
             agreement: None,
             wants_log: lines == LineCapture::Wanted,
             ahead: LinesAhead::default(),
-            can_begin_anew: false,
+            can_reset: false,
             next_run,
             has_disk: false,
             events: Vec::new(),
@@ -161,7 +161,7 @@ impl ProcessHost {
     fn speaker(&self) -> Speaker {
         match self.has_speaker() {
             true => Speaker::Anybody,
-            false if self.pipes.process.is_ours() => Speaker::Ours,
+            false if self.pipes.process.is_built_in() => Speaker::BuiltIn,
             false => Speaker::Itself,
         }
     }
@@ -186,7 +186,7 @@ impl ProcessHost {
     /// Reads the answer to `init`, and the rest of the first step.
     fn read_first_step(&mut self, init: &Init, step: u64, output: &mut StepOutput) -> Result<(), ProtocolError> {
         if init.incarnation != Incarnation(0) {
-            // `init` told this process that it is a restart, and the next run needs one that begins anew.
+            // `init` told this process that it is a restart, and the next run needs one that starts over.
             self.next_run = None;
         }
         let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
@@ -198,7 +198,7 @@ impl ProcessHost {
                 if has_speaker {
                     self.runtime = Runtime::Lockstep;
                 }
-                (self.agreement, self.can_begin_anew) = (answer.agreement, answer.reset == Some(true));
+                (self.agreement, self.can_reset) = (answer.agreement, answer.reset == Some(true));
                 return self.read_step(step, output);
             }
             NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
@@ -273,8 +273,8 @@ impl ProcessHost {
                     output.lines.splice(begin.., text.into_bytes());
                     self.unanswered_init = None;
                     self.agreement = answer.agreement;
-                    // A supervisor cannot set back what the program has drawn from chance.
-                    self.can_begin_anew = answer.reset == Some(true) && self.runtime != Runtime::Supervised;
+                    // A supervisor cannot set back what the program has drawn at random.
+                    self.can_reset = answer.reset == Some(true) && self.runtime != Runtime::Supervised;
                 }
                 NodeLine::InitOk(InitOk { in_reply_to, .. }) if self.unanswered_init.is_some() => {
                     let reason = format!("`in_reply_to` is {in_reply_to}, but must be the `msg_id` of `init`");
@@ -343,7 +343,7 @@ impl Host for ProcessHost {
             output.log_bytes = self.pipes.read_log(&mut output.log);
         }
         result.map_err(|error| match error {
-            // The pipes do not know which lines the node had put out before the timeout.
+            // The pipes do not know which lines the node had written before the timeout.
             ProtocolError::StepTimeout { line, seconds, activity, .. } => {
                 let lines = output.lines.strip_suffix(b"\n");
                 let last = lines.and_then(|lines| lines.rsplit(|&byte| byte == b'\n').next()).map(Quoted::new);
@@ -356,8 +356,8 @@ impl Host for ProcessHost {
     fn give_ahead(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
         if self.ahead.are_over() {
             self.ahead.clear();
-        } else if !self.pipes.process.is_ours() || self.ahead.lines.len() > BYTES_AHEAD {
-            // A program of the user's gets a single line. With a second line in its own buffer, a program that polls
+        } else if !self.pipes.process.is_built_in() || self.ahead.lines.len() > BYTES_AHEAD {
+            // A user program gets a single line. With a second line in its own buffer, a program that polls
             // its standard input would wait although it has an input.
             return false;
         }
@@ -395,7 +395,7 @@ impl Host for ProcessHost {
 
     fn close(&mut self) {
         // A process with unread output cannot wait for the next run: the output is an error of this run.
-        if !(self.can_begin_anew && self.ahead.are_over() && self.pipes.is_silent()) {
+        if !(self.can_reset && self.ahead.are_over() && self.pipes.is_silent()) {
             self.next_run = None;
         }
         if self.next_run.is_none() {

@@ -59,8 +59,10 @@ impl ProjectCopy {
 
     /// The record of this run may be in the working directory, and so may the temporary files of any run.
     fn belongs_to_a_run(&self, path: &Path) -> bool {
-        let is_ours = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
-        path == self.nodes || Some(path) == self.nodes.parent() || is_ours && path.parent() == Some(&self.temporary)
+        let is_run_directory = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
+        path == self.nodes
+            || Some(path) == self.nodes.parent()
+            || is_run_directory && path.parent() == Some(&self.temporary)
     }
 
     /// Returns the target for the copy of a link: the copy of its target if there is one, and otherwise the original.

@@ -15,16 +15,17 @@ use splitbrain_host::fixed_modes;
 const PYTHON: (&str, &str) = ("sitecustomize.py", include_str!("shim/sitecustomize.py"));
 const NODE: (&str, &str) = ("shim.js", include_str!("shim/shim.js"));
 
-/// The folder with the modules of all shims. It is removed when the value that has written the modules is dropped.
+/// The directory with the modules of all shims. It is removed when the value that has written the modules is dropped.
 pub(super) struct ShimFiles {
-    folder: PathBuf,
+    directory: PathBuf,
     are_written: Cell<bool>,
 }
 
 impl ShimFiles {
-    /// Chooses the folder, which must be absolute, since an interpreter may run in another one. Nothing is written yet.
-    pub fn new(folder: PathBuf) -> Self {
-        Self { folder, are_written: Cell::default() }
+    /// Chooses the directory, which must be absolute, since an interpreter may run in another one. Nothing is written
+    /// yet.
+    pub fn new(directory: PathBuf) -> Self {
+        Self { directory, are_written: Cell::default() }
     }
 
     /// Returns the variables that make interpreters load the modules. The first call writes the modules.
@@ -33,19 +34,19 @@ impl ShimFiles {
     /// A module cannot be written.
     pub fn environment(&self) -> Result<[(&'static str, OsString); 3], SystemError> {
         if !self.are_written.get() {
-            let attempt = || format!("write to the directory {}", self.folder.display());
-            fixed_modes::create_dir_all(&self.folder).map_err(SystemError::while_trying(attempt))?;
+            let attempt = || format!("write to the directory {}", self.directory.display());
+            fixed_modes::create_dir_all(&self.directory).map_err(SystemError::while_trying(attempt))?;
             for (name, text) in [PYTHON, NODE] {
-                fixed_modes::write(&self.folder.join(name), text).map_err(SystemError::while_trying(attempt))?;
+                fixed_modes::write(&self.directory.join(name), text).map_err(SystemError::while_trying(attempt))?;
             }
             self.are_written.set(true);
         }
-        let mut python_path = self.folder.clone().into_os_string();
+        let mut python_path = self.directory.clone().into_os_string();
         if let Some(others) = std::env::var_os("PYTHONPATH") {
             python_path.push(":");
             python_path.push(others);
         }
-        let node_options = format!("--require \"{}\"", self.folder.join(NODE.0).display());
+        let node_options = format!("--require \"{}\"", self.directory.join(NODE.0).display());
         Ok([("SPLITBRAIN_SHIM", "1".into()), ("PYTHONPATH", python_path), ("NODE_OPTIONS", node_options.into())])
     }
 }
@@ -53,8 +54,8 @@ impl ShimFiles {
 impl Drop for ShimFiles {
     fn drop(&mut self) {
         if self.are_written.get() {
-            // An error is ignored: files that stay are in the run's own folder.
-            let _ = fs::remove_dir_all(&self.folder);
+            // An error is ignored: files that stay are in the run's own directory.
+            let _ = fs::remove_dir_all(&self.directory);
         }
     }
 }

@@ -1,14 +1,14 @@
-//! Decides how a program of the user's runs: in steps of virtual time, or by the wall clock.
+//! Decides how a user program runs: in steps of virtual time, or in real time.
 //!
-//! A program does not say beforehand how it can run, so its first node finds out: it is started in one way after the other
-//! ([`ways_of`]), and gets `init`, until one of them works:
+//! A program does not say beforehand how it can run, so its first node finds out: it is started in one way after the
+//! other ([`candidate_runtimes`]), and gets `init`, until one of them works:
 //!
 //! | start | the program runs | if not |
 //! |---|---|---|
 //! | as it is | in steps, if its `init_ok` accepts lockstep | it answers as under Maelstrom, or dies of fields that it does not know |
 //! | under a supervisor (splitbrain-supervisor) | in steps | the kernel does not let processes trace others, or the program does what the supervisor does not know |
 //! | with a shim | in steps, if its interpreter loads the shim | the program answers as under Maelstrom |
-//! | by the wall clock | whenever it wants to | |
+//! | in real time | whenever it wants to | |
 //!
 //! Servers that are named as in Maelstrom (n0, n1, …) leave out the first way.
 //!
@@ -29,16 +29,16 @@ use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
 
 use crate::hash_seed::hash_seed;
-use crate::idle::{IdleNodes, IdlePlace};
+use crate::idle::{IdleNodes, IdleSlot};
 use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
 use crate::timekeeping::TimeMode;
 
 /// Returns the ways in which a program may run, the most likely one first.
-fn ways_of(launcher: &Launcher) -> Vec<Runtime> {
+fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
     use Runtime::{Lockstep, RealTime, Shim, Supervised};
-    let ways: &[_] = match launcher.timekeeping.mode {
+    let runtimes: &[_] = match launcher.timekeeping.mode {
         TimeMode::Auto => &[Lockstep, Supervised, Shim, RealTime],
         TimeMode::Virtual => &[Lockstep, Supervised, Shim],
         TimeMode::Shims => &[Lockstep, Shim, RealTime],
@@ -47,45 +47,48 @@ fn ways_of(launcher: &Launcher) -> Vec<Runtime> {
     // Servers that are named as in Maelstrom mostly run programs for it, which do not know lockstep. One that does accepts it
     // from the shim's line.
     let is_of_maelstrom = launcher.name.kind == NodeKind::Node;
-    let mut ways = ways.to_vec();
+    let mut runtimes = runtimes.to_vec();
     if is_of_maelstrom {
-        ways.retain(|way| *way != Lockstep);
+        runtimes.retain(|runtime| *runtime != Lockstep);
     }
     if !cfg!(target_arch = "x86_64") {
-        ways.retain(|way| *way != Supervised);
+        runtimes.retain(|runtime| *runtime != Supervised);
     }
     if launcher.supervisor_option().is_some() {
         // Lockstep is still tried, to tell the user why the option cannot work.
-        ways.retain(|way| [Lockstep, Supervised].contains(way));
+        runtimes.retain(|runtime| [Lockstep, Supervised].contains(runtime));
     }
-    ways
+    runtimes
 }
 
 /// Returns how to start a node: in the way that is known of its program, or else in the most likely one.
-pub(super) fn expected_timekeeping(launcher: &Launcher) -> Runtime {
+pub(super) fn expected_runtime(launcher: &Launcher) -> Runtime {
     // No way is left for options that `--time` rules out, and these are refused before the node gets `init`.
-    launcher.known_timekeeping().unwrap_or_else(|| ways_of(launcher).first().copied().unwrap_or(Runtime::Supervised))
+    launcher
+        .known_runtime()
+        .unwrap_or_else(|| candidate_runtimes(launcher).first().copied().unwrap_or(Runtime::Supervised))
 }
 
-/// Returns the host of a node that waits for `init`. The node goes on with a process that an earlier run has left idle,
-/// or else with `prepared`, if that was started as [`expected_timekeeping`] says; without either a process is started.
+/// Returns the host of a node that waits for `init`. The node continues with a process that an earlier run has left
+/// idle, or else with `prepared`, if that was started as [`expected_runtime`] says; without either a process is
+/// started.
 pub(super) fn spawn(
     launcher: Launcher,
     idle: Option<&Rc<IdleNodes>>,
     prepared: Option<(Runtime, NodePipes)>,
     lines: LineCapture,
 ) -> Result<Box<dyn Host>, SystemError> {
-    let start = expected_timekeeping(&launcher);
+    let start = expected_runtime(&launcher);
     // The first node of this program may have shown meanwhile that it has to start in another way.
-    let prepared = prepared.filter(|(way, _)| *way == start).map(|(_, pipes)| pipes);
-    if launcher.known_timekeeping().is_none() {
+    let prepared = prepared.filter(|(runtime, _)| *runtime == start).map(|(_, pipes)| pipes);
+    if launcher.known_runtime().is_none() {
         return Ok(Box::new(FirstStart { launcher, lines, idle: idle.cloned(), prepared, successor: None }));
     }
     if start == Runtime::RealTime {
-        return Ok(Box::new(launcher.start_by_wall_clock()?));
+        return Ok(Box::new(launcher.start_in_real_time()?));
     }
-    let place = launcher.place_in(idle);
-    let pipes = match place.as_ref().and_then(IdlePlace::take).or(prepared) {
+    let place = launcher.idle_slot(idle);
+    let pipes = match place.as_ref().and_then(IdleSlot::take).or(prepared) {
         Some(pipes) => pipes,
         None => launcher.start(start)?,
     };
@@ -100,7 +103,7 @@ struct FirstStart {
     idle: Option<Rc<IdleNodes>>,
     /// The process for the first way, if there is one already.
     prepared: Option<NodePipes>,
-    /// The host with which the node goes on after `init`.
+    /// The host with which the node continues after `init`.
     successor: Option<Box<dyn Host>>,
 }
 
@@ -114,26 +117,26 @@ impl Host for FirstStart {
         let cannot_start =
             |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
         let mut first: Option<(ProtocolError, Vec<u8>)> = None;
-        for way in ways_of(&self.launcher) {
-            if way == Runtime::RealTime {
-                self.launcher.note(way);
-                let host = self.launcher.start_by_wall_clock().map_err(|error| cannot_start(error, &output.line))?;
+        for runtime in candidate_runtimes(&self.launcher) {
+            if runtime == Runtime::RealTime {
+                self.launcher.note(runtime);
+                let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
                 return self.successor.insert(Box::new(host)).step(header, input, output);
             }
             let pipes = match self.prepared.take() {
                 Some(pipes) => pipes,
-                None => self.launcher.start(way).map_err(|error| cannot_start(error, &output.line))?,
+                None => self.launcher.start(runtime).map_err(|error| cannot_start(error, &output.line))?,
             };
-            let place = self.launcher.place_in(self.idle.as_ref());
-            let mut host = ProcessHost::new(self.launcher.name, pipes, way, self.lines, place)
+            let place = self.launcher.idle_slot(self.idle.as_ref());
+            let mut host = ProcessHost::new(self.launcher.name, pipes, runtime, self.lines, place)
                 .with_disk(self.launcher.disk.is_some());
-            let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(way));
-            let next_may_work = result.as_ref().is_err_and(|error| next_may_work(way, error, &mut host, output));
+            let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(runtime));
+            let next_may_work = result.as_ref().is_err_and(|error| next_may_work(runtime, error, &mut host, output));
             let error = match result {
                 Err(error) if next_may_work => error,
                 result => {
                     match result {
-                        Ok(()) => self.launcher.note(way),
+                        Ok(()) => self.launcher.note(runtime),
                         Err(_) => host.kill(),
                     }
                     self.successor = Some(Box::new(host));
@@ -148,7 +151,7 @@ impl Host for FirstStart {
                 }
             };
             host.kill();
-            log::info!(target: PROCESSES, "{} cannot run as {way:?}: {error:?}", self.launcher.name);
+            log::info!(target: PROCESSES, "{} cannot run as {runtime:?}: {error:?}", self.launcher.name);
             let log = self.launcher.take_log();
             // A supervisor says more than any other way: where the program is.
             if first.is_none() || matches!(error, ProtocolError::GaveUp(_)) {
@@ -168,14 +171,14 @@ impl Host for FirstStart {
 }
 
 /// Returns whether a program may run in the next way that has failed in this one with this error.
-fn next_may_work(way: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
+fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
     let may_die_of_fields = |host: &mut ProcessHost| {
         let lines = host.last_stderr_lines();
         output.lines.is_empty()
             && !lines.iter().any(|line| line.starts_with(NOT_STARTED))
             && !host.pipes.was_killed_from_outside()
     };
-    match (way, error) {
+    match (runtime, error) {
         (_, ProtocolError::NoVirtualTime) => true,
         (Runtime::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
         (Runtime::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
@@ -186,10 +189,10 @@ fn next_may_work(way: Runtime, error: &ProtocolError, host: &mut ProcessHost, ou
 
 impl Launcher {
     /// Refuses a program that has started without the supervisor, if one of its options needs that.
-    fn check_options(&self, way: Runtime) -> Result<(), ProtocolError> {
+    fn check_options(&self, runtime: Runtime) -> Result<(), ProtocolError> {
         let (refused, advice) = match self.supervisor_option() {
             None => return Ok(()),
-            Some(_) if way == Runtime::Supervised => return Ok(()),
+            Some(_) if runtime == Runtime::Supervised => return Ok(()),
             Some("threads") => {
                 ("stalls", "remove `threads` from `run` or --faults; no thread of such a program outlives a step")
             }
@@ -203,7 +206,7 @@ impl Launcher {
     }
 
     /// Returns the place in which the process may wait for the next run.
-    fn place_in(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdlePlace> {
+    fn idle_slot(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdleSlot> {
         // A supervisor gets its options only when it starts.
         if self.supervisor_option().is_some() {
             return None;

@@ -1,4 +1,4 @@
-//! How time passes for a run and for its programs: virtually, or by the wall clock.
+//! How time passes for a run and for its programs: virtually, or in real time.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ impl ProgramTimekeeping {
     }
 
     /// Notes how a program keeps time, for its next starts.
-    pub fn note(&self, command: &[String], way: Runtime) {
-        self.known.borrow_mut().insert(command.to_vec(), way);
+    pub fn note(&self, command: &[String], runtime: Runtime) {
+        self.known.borrow_mut().insert(command.to_vec(), runtime);
     }
 }

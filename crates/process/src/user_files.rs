@@ -36,7 +36,7 @@ fn clues_of_copy(path: &Path, length: u64) -> [Clue; 2] {
     [Clue::Length(length), Clue::Name(path.file_name().unwrap_or_default().to_owned())]
 }
 
-/// The files of the user's that nodes may move. The runs of a search share one list.
+/// The user files that nodes may move. The runs of a search share one list.
 pub(super) struct UserFiles {
     /// Later files are the work of nodes.
     started: SystemTime,
@@ -94,7 +94,7 @@ impl UserFiles {
         }
     }
 
-    /// Returns whether a file of a node is a file of the user's that has left its place. `directory` describes the
+    /// Returns whether a file of a node is a user file that has left its place. `directory` describes the
     /// node's data directory when it was new.
     pub fn was_moved(&mut self, path: &Path, file: &Metadata, directory: Option<&Metadata>) -> bool {
         // Nothing is listed for confined programs, which cannot move the user's files.

@@ -1,4 +1,4 @@
-//! The host of a program that runs by the wall clock: one for Maelstrom that neither accepts lockstep nor has an
+//! The host of a program that runs in real time: one for Maelstrom that neither accepts lockstep nor has an
 //! interpreter with a shim.
 //!
 //! The program gets messages when they arrive, and sends messages whenever it wants to. The master never waits for it:
@@ -22,7 +22,7 @@ use crate::process_host::init_of_maelstrom;
 /// The most bytes that may wait for a program that does not read its standard input.
 const UNSENT_BYTES: usize = 64 * 1024 * 1024;
 
-/// A program that runs by the wall clock.
+/// A program that runs in real time.
 pub(super) struct WallClockHost {
     name: NodeName,
     /// The name as text, which the program writes in each line.

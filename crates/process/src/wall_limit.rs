@@ -15,12 +15,12 @@ use splitbrain_sim::cluster::{Interruption, LimitReached};
 
 use crate::signals::exit_at_once;
 
-/// How long a node may go on with its step after the limit.
+/// How long a node may continue with its step after the limit.
 const LAST_STEP: Duration = Duration::from_millis(500);
 /// How long the run may take to end after its nodes were killed.
 const LEAVE: Duration = Duration::from_secs(2 * limits::LEAVE_WALL_SECONDS);
 
-/// The limit of a run. Dropping this lifts it.
+/// The limit of a run. Dropping this clears it.
 #[derive(Debug)]
 pub struct WallLimit {
     thread: Option<(Sender<()>, JoinHandle<()>)>,
@@ -32,11 +32,11 @@ impl WallLimit {
     /// # Errors
     /// No thread can be started.
     pub fn start(seconds: u64, interruption: &Interruption) -> Result<Self, SystemError> {
-        let (lift, lifted) = channel();
+        let (clear, cleared) = channel();
         let shared = interruption.clone();
         shared.note_limit(seconds);
         let watch = move || {
-            let is_over = |span| lifted.recv_timeout(span) == Err(RecvTimeoutError::Timeout);
+            let is_over = |span| cleared.recv_timeout(span) == Err(RecvTimeoutError::Timeout);
             if !is_over(Duration::from_secs(seconds)) {
                 return;
             }
@@ -58,14 +58,14 @@ impl WallLimit {
         let thread = std::thread::Builder::new().spawn(watch);
         let thread =
             thread.map_err(SystemError::while_trying(|| "start the thread that enforces --wall-limit".to_owned()))?;
-        Ok(Self { thread: Some((lift, thread)) })
+        Ok(Self { thread: Some((clear, thread)) })
     }
 }
 
 impl Drop for WallLimit {
     fn drop(&mut self) {
-        if let Some((lift, thread)) = self.thread.take() {
-            drop(lift);
+        if let Some((clear, thread)) = self.thread.take() {
+            drop(clear);
             // An error is ignored: it stands for a panic of the thread, which was printed.
             let _ = thread.join();
         }

@@ -14,7 +14,7 @@ use splitbrain_sim::cluster::{Servers, fill_in_with_network};
 pub struct HostsFile {
     /// All nodes that have addresses.
     pub names: Vec<NodeName>,
-    /// The names that the user has given servers, beside those of the nodes.
+    /// The names that the user has given servers, besides those of the nodes.
     pub aliases: BTreeMap<NodeName, Vec<String>>,
     /// The hosts outside of the run that some nodes may use.
     pub outside: Vec<String>,
@@ -61,8 +61,8 @@ impl HostsFile {
         let v6 = if self.is_localhost { "::1 ip6-localhost ip6-loopback\n" } else { "" };
         let text = format!("127.0.0.1 localhost\n{v6}") + &nodes.chain(outside).collect::<String>();
         let attempt = || format!("write the file {}", self.path.display());
-        if let Some(folder) = self.path.parent() {
-            fixed_modes::create_dir_all(folder).map_err(SystemError::while_trying(attempt))?;
+        if let Some(directory) = self.path.parent() {
+            fixed_modes::create_dir_all(directory).map_err(SystemError::while_trying(attempt))?;
         }
         let write = || {
             // The file is overwritten and not replaced, because it is mounted in each node.

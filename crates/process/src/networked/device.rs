@@ -43,7 +43,7 @@ impl StartedNode {
         let (socket, theirs) = UnixStream::pair().map_err(SystemError::while_trying(attempt))?;
         let log_start = log.metadata().map_err(SystemError::while_trying(attempt))?.len();
         command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(log);
-        let private_tmp: Vec<_> = private_tmp.iter().map(|folder| folder.as_fd()).collect();
+        let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
         send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
         send_configs(&mut child, &encode_config(place));
@@ -75,7 +75,7 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
         }
         _ if text.is_empty() => Err(io::Error::other("its guard process has exited")),
         _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
-            Some(refusal) => format!("{refusal}; {}", advice(&Rights::of_this_process())),
+            Some(refusal) => format!("{refusal}; {}", advice(&Privileges::of_this_process())),
             None => text,
         })),
     }
@@ -83,7 +83,7 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
 
 /// What decides whether this process may make networks.
 #[derive(Clone, Copy, Debug)]
-struct Rights {
+struct Privileges {
     is_root: bool,
     /// Whether it may make namespaces and network devices. Root in a container mostly may not.
     is_complete: bool,
@@ -91,7 +91,7 @@ struct Rights {
     is_restricted: bool,
 }
 
-impl Rights {
+impl Privileges {
     fn of_this_process() -> Self {
         let own = capabilities(None).map_or(CapabilitySet::empty(), |own| own.effective);
         let restricts = fs::read_to_string(Path::new("/proc/sys").join(RESTRICTION.replace('.', "/")));
@@ -108,14 +108,14 @@ impl Rights {
 const RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
 
 /// Returns what the user can do where the kernel refuses a network.
-fn advice(rights: &Rights) -> String {
-    match rights {
-        Rights { is_root: true, is_complete: false, .. } => {
+fn advice(privileges: &Privileges) -> String {
+    match privileges {
+        Privileges { is_root: true, is_complete: false, .. } => {
             "root lacks CAP_SYS_ADMIN, CAP_NET_ADMIN or /dev/net/tun here; start the container with `docker run \
              --privileged`"
                 .to_owned()
         }
-        Rights { is_root: false, is_restricted: true, .. } => format!(
+        Privileges { is_root: false, is_restricted: true, .. } => format!(
             "{RESTRICTION} forbids this for unprivileged users; `sudo sysctl -w {RESTRICTION}=0` allows it until the \
              next reboot"
         ),
@@ -152,17 +152,17 @@ mod tests {
 
     #[test]
     fn a_refused_network_is_explained_by_what_refuses_it() {
-        let all = Rights { is_root: true, is_complete: true, is_restricted: true };
-        for (rights, part) in [
-            (Rights { is_complete: false, ..all }, "`docker run --privileged`"),
+        let all = Privileges { is_root: true, is_complete: true, is_restricted: true };
+        for (privileges, part) in [
+            (Privileges { is_complete: false, ..all }, "`docker run --privileged`"),
             (
-                Rights { is_root: false, is_complete: false, ..all },
+                Privileges { is_root: false, is_complete: false, ..all },
                 "`sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`",
             ),
-            (Rights { is_root: false, is_complete: false, is_restricted: false }, "this requires root"),
+            (Privileges { is_root: false, is_complete: false, is_restricted: false }, "this requires root"),
             (all, "this requires root"),
         ] {
-            assert!(advice(&rights).contains(part), "{rights:?}: {}", advice(&rights));
+            assert!(advice(&privileges).contains(part), "{privileges:?}: {}", advice(&privileges));
         }
     }
 }

@@ -110,8 +110,9 @@ impl NetworkDevice for NetworkedHost {
 
     fn processes_of_program(&self) -> Vec<Pid> {
         let first = Pid::from_raw(self.network.first);
-        let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let processes = folders.filter_map(|folder| Some(Pid::from_raw(folder.file_name().to_str()?.parse().ok()?)));
+        let directories = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let processes =
+            directories.filter_map(|directory| Some(Pid::from_raw(directory.file_name().to_str()?.parse().ok()?)));
         processes.filter(|process| *process != first && getpgid(Some(*process)) == Ok(first)).collect()
     }
 

@@ -15,7 +15,7 @@ fn what_it_had(line: &Quoted) -> String {
     if line.is_empty() { line } else { format!("\n  while handling: {line}") }
 }
 
-/// Returns what a node has put out in a step that it did not end. `last` is the last line of it.
+/// Returns what a node has written in a step that it did not end. `last` is the last line of it.
 fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
     match (last, activity) {
         (None, Activity::Waits) => "it wrote no output; does it flush its standard output?".to_owned(),
@@ -57,7 +57,7 @@ fn why_refused(reason: &str) -> String {
 pub enum Activity {
     /// All its threads wait, as far as the master can see.
     Waits,
-    /// A thread uses the processor.
+    /// A thread uses the CPU.
     Computes,
 }
 
@@ -96,7 +96,7 @@ fn with_advice(error: &ProtocolError, advice: &str) -> String {
 /// A violation of the node protocol, or the death of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProtocolError {
-    /// The node put out an invalid line.
+    /// The node wrote an invalid line.
     #[error("{problem}\n  line: {line}")]
     Line {
         /// What is wrong with the line.
@@ -145,7 +145,7 @@ pub enum ProtocolError {
         line: Quoted,
         /// The limit, in seconds of wall time.
         seconds: u64,
-        /// The last line that the node has put out so far in this step.
+        /// The last line that the node has written so far in this step.
         last: Option<Quoted>,
         /// What the node did shortly before the limit.
         activity: Activity,
@@ -180,11 +180,11 @@ pub enum ProtocolError {
         /// The `msg_id` of the `invoke`.
         msg_id: u64,
     },
-    /// The program runs by the wall clock only, where it has to run in virtual time: in a replay, or because other nodes
+    /// The program runs in real time only, where it has to run in virtual time: in a replay, or because other nodes
     /// run the same program there.
     #[error("cannot run in virtual time: it does not support lockstep, and has no supported interpreter")]
     NoVirtualTime,
-    /// The program runs by the wall clock, and does not read its standard input.
+    /// The program runs in real time, and does not read its standard input.
     #[error("is not reading its standard input: {waiting} bytes are pending")]
     ReadsNothing {
         /// How many bytes wait to be read.
@@ -231,7 +231,7 @@ pub enum ProtocolError {
     },
 }
 
-/// What is wrong with a line that a node has put out.
+/// What is wrong with a line that a node has written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LineProblem {
     /// The line is no message, for this reason.
@@ -255,7 +255,7 @@ pub enum LineProblem {
     /// The message of a program for Maelstrom has another node as its source, and is not passed on for that node.
     #[error("sent a message with `src` set to `{0}`; `src` must be its own `node_id`, and `dest` the recipient")]
     WrongSource(NodeName),
-    /// The line is the beginning of an object that goes on in further lines.
+    /// The line is the beginning of an object that continues in further lines.
     #[error("sent JSON that spans several lines; each message must be one line, without indentation")]
     SeveralLines,
     /// The line comes before `init_ok`, which has to be the first.
@@ -287,7 +287,7 @@ pub enum LineProblem {
 }
 
 impl LineProblem {
-    /// Returns the error of a node that has put out this line.
+    /// Returns the error of a node that has written this line.
     #[must_use]
     pub fn of(self, line: Quoted) -> ProtocolError {
         ProtocolError::Line { problem: self, line }
@@ -361,9 +361,9 @@ impl Quoted {
 /// readable.
 fn printable(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '"' | '\'' | '\\' => shown.push(letter),
+    for character in text.chars() {
+        match character {
+            '"' | '\'' | '\\' => shown.push(character),
             other => shown.extend(other.escape_debug()),
         }
     }

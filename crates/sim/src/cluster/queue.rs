@@ -2,7 +2,7 @@
 //!
 //! Events are ordered by time, class and creation number. At one instant disks come first, then events that waited for
 //! a paused node, then messages, then timers. Within a class, events are in the order of their creation. Faults and
-//! control messages take effect at once, and are queued only while their node is paused. In runs by the wall clock,
+//! control messages take effect at once, and are queued only while their node is paused. In real-time runs,
 //! operations are queued too.
 //!
 //! A timer is late if the clock of its node was set ahead, or runs fast. Late timers come before those that are on
@@ -153,7 +153,7 @@ pub enum QueuedEvent {
     Message(MessageDue),
     /// A timer fires.
     Timer(TimerDue),
-    /// A node receives a control message, after a pause. By the wall clock, clients receive all of theirs in this way.
+    /// A node receives a control message, after a pause. In real time, clients receive all of theirs in this way.
     /// Ignored if the incarnation has ended.
     Control(NodeName, Incarnation, DeferredControl),
     /// The last packets of a dead incarnation are sent again, under `network=localhost`.

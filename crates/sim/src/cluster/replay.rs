@@ -1,4 +1,4 @@
-//! Replays a saved trace: every node receives the same lines as in the run, and must put out the same lines.
+//! Replays a saved trace: every node receives the same lines as in the run, and must write the same lines.
 //!
 //! If a node does not, it has an input that is on no line: a clock, a random number, a file, or the order of a hash
 //! table. A replay has no network and no script, and the disk is changed as the trace says.
@@ -32,7 +32,7 @@ use crate::cluster::run_error::RunError;
 pub enum Replayed {
     /// The file is the trace of a run.
     Run(TraceReplay),
-    /// The file is the recording of a node by hand.
+    /// The file is the recording of a standalone node.
     Recording(RecordingReplay),
 }
 
@@ -119,10 +119,10 @@ pub enum ReplayStop {
         /// How the start failed.
         error: Box<ProtocolError>,
     },
-    /// A node put out other lines than in the run.
+    /// A node wrote other lines than in the run.
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
-    /// The machine of a recording put out something else than was recorded.
+    /// The machine of a recording wrote something else than was recorded.
     #[error(
         "line {line}: the node's output in the replay differs from its recorded output\n  recorded: {recorded}\n  \
          replayed: {now}"
@@ -149,7 +149,7 @@ fn others_in_words(steps: u64) -> String {
     }
 }
 
-/// A node that received the same lines as in the run and put out others.
+/// A node that received the same lines as in the run and wrote others.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node} diverged at event {event}: same input, different output; it depends on something that was not recorded (a \
@@ -162,9 +162,9 @@ pub struct ReplayDifference {
     pub event: u64,
     /// The line that the node received.
     pub line: Quoted,
-    /// The first line that differs, as the node put it out in the run.
+    /// The first line that differs, as the node wrote it in the run.
     pub then: Quoted,
-    /// The line that the node put out instead in the replay.
+    /// The line that the node wrote instead in the replay.
     pub now: Quoted,
     /// Whether the node is a built-in server whose revision the trace does not name.
     pub is_revision_assumed: bool,
@@ -195,7 +195,7 @@ pub fn under_matching_revision<T, E>(
 /// of their steps. `interruption` may end the replay early. Servers follow `assumed` if the file names no revision.
 ///
 /// # Errors
-/// If a node puts out other lines, the file is no trace, a node cannot be started, or the replay has to end early.
+/// If a node writes other lines, the file is no trace, a node cannot be started, or the replay has to end early.
 pub fn replay(
     input: impl BufRead,
     assumed: Revision,
@@ -225,7 +225,7 @@ fn replay_run(
     interruption: &Interruption,
     look: &mut NodeLook<'_>,
 ) -> Result<TraceReplay, ReplayStop> {
-    // An early end kills nodes, which then seem to put out other lines. The early end is the true reason.
+    // An early end kills nodes, which then seem to write other lines. The early end is the true reason.
     let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
     let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
     let mut replayed = TraceReplay::default();
@@ -236,7 +236,7 @@ fn replay_run(
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
             let node = nodes.entry(name).or_insert_with(|| ReplayedNode::new(spawner.files(name)));
-            // A program of the user's must get the very line that it got in the run.
+            // A user program must get the very line that it got in the run.
             node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
             node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
             let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("unknown protocol"))?;
@@ -470,7 +470,7 @@ impl ReplayedNode {
         Ok(())
     }
 
-    /// Carries out the renames of the last step that were among its first `outputs` outputs.
+    /// Executes the renames of the last step that were among its first `outputs` outputs.
     fn rename(&mut self, outputs: usize) -> Result<(), SystemError> {
         for (_, file, to) in self.renames.drain(..).filter(|(place, ..)| *place < outputs) {
             self.files.rename(file.as_str(), to.as_str())?;
@@ -524,7 +524,7 @@ struct NodeByHand {
     machine: Option<Box<dyn AnyMachine>>,
     /// The outputs of the machine since the last flush.
     pending: Outputs,
-    /// What the machine has put out or refused, and the recording has to say next.
+    /// What the machine has written or refused, and the recording has to say next.
     expected: VecDeque<String>,
     /// The result, if the recording ends here.
     result: RecordingReplay,

@@ -20,7 +20,7 @@ pub enum RunError {
     /// The run was interrupted by SIGINT, SIGTERM or SIGHUP.
     #[error("interrupted: all nodes were stopped")]
     Interrupted,
-    /// Ctrl-C has ended a command of the prompt. The run can go on.
+    /// Ctrl-C has ended a command of the prompt. The run can continue.
     #[error("interrupted: the command was cancelled")]
     Cancelled,
 }

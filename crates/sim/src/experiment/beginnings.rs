@@ -11,20 +11,20 @@ use crate::experiment::state::Experiment;
 
 /// Lets time pass until newly started servers are ready, if `run` says how they show it: with `port` they listen at
 /// this port, with `ready` they have written this text.
-pub fn await_signs(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
-    if gives_signs(experiment) { await_beginnings(experiment, limit) } else { Ok(()) }
+pub fn await_readiness(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
+    if has_readiness_conditions(experiment) { await_startup(experiment, limit) } else { Ok(()) }
 }
 
 /// Returns whether a server is still expected to show that it is ready.
-fn gives_signs(experiment: &mut Experiment) -> bool {
+fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
     experiment.servers.iter().any(|server| experiment.cluster.readiness(*server).is_some())
 }
 
 /// Lets time pass until every node is ready: it has answered `init`, or has given the signs that `run` names. If a node
 /// does not answer `init` in time, or does not give its signs, that is a finding. `limit` is the time that the script
 /// gives them, if it does.
-pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
-    let usual = if gives_signs(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
+pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
+    let usual = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
     let limit = limit.unwrap_or(usual);
     let deadline = experiment.cluster.now() + limit;
     let mut hidden = BTreeMap::new();
@@ -61,7 +61,7 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
         }
         let late = format!(" within {limit}");
         for server in experiment.servers() {
-            report_missing_signs(experiment, server, &late)?;
+            report_unready(experiment, server, &late)?;
         }
     }
 }
@@ -77,7 +77,7 @@ fn report_hidden_servers(
         if !experiment.cluster.readiness(server).is_some_and(|readiness| readiness.listens_for_itself()) {
             hidden.remove(&server);
         } else if *hidden.entry(server).or_insert(now) + limits::LISTENING_FOR_ITSELF <= now {
-            report_missing_signs(experiment, server, "")?;
+            report_unready(experiment, server, "")?;
             hidden.remove(&server);
         }
     }
@@ -85,8 +85,8 @@ fn report_hidden_servers(
 }
 
 /// Reports a finding if a server has not given all signs of being ready. The finding includes the end of the server's
-/// log. The run fails at its end, and until then goes on with the server as it is.
-fn report_missing_signs(experiment: &mut Experiment, server: NodeName, late: &str) -> Result<(), RunError> {
+/// log. The run fails at its end, and until then continues with the server as it is.
+fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> Result<(), RunError> {
     let Some(readiness) = experiment.cluster.readiness(server) else { return Ok(()) };
     readiness.check();
     if readiness.is_ready() {

@@ -18,67 +18,67 @@ use crate::experiment::state::{DEFAULT_SEED, Settings};
 /// Parses a script, and gives its statements to `check`.
 ///
 /// # Errors
-/// The mistakes against the grammar, or else those that `check` finds.
+/// The errors against the grammar, or else those that `check` finds.
 pub fn parse_checked(
     source: &Source,
     check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>,
 ) -> Result<Script, DiagnosticReport> {
     let script = script::parse(&TABLE, source)?;
     match check(&script.statements) {
-        mistakes if mistakes.is_empty() => Ok(script),
-        mistakes => Err(DiagnosticReport::gather(source, mistakes)),
+        diagnostics if diagnostics.is_empty() => Ok(script),
+        diagnostics => Err(DiagnosticReport::gather(source, diagnostics)),
     }
 }
 
-/// Returns the mistakes of a script. `chosen` is the protocol of the command line, which takes precedence over the
+/// Returns the errors of a script. `chosen` is the protocol of the command line, which takes precedence over the
 /// protocols of the script.
 #[must_use]
 pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec<Diagnostic> {
     // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
     let any_type = statements.iter().any(|statement| statement.action.node_spec().is_some());
     let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
-    let mut mistakes = Vec::new();
+    let mut diagnostics = Vec::new();
     let (mut is_networked, mut tells_leader) = (false, false);
     let mut requests = RequestCheck::default();
     for statement in statements {
-        mistakes.extend(check_arguments(statement));
+        diagnostics.extend(check_arguments(statement));
         let spec = statement.action.node_spec();
         if let Some(spec) = &spec {
             is_networked = spec.network.is_some();
             if is_networked && let Some(chosen) = chosen {
-                mistakes.push(refuse_protocol(statement, chosen));
+                diagnostics.push(refuse_protocol(statement, chosen));
             }
         }
         tells_leader |= statement.action.tells_leader();
         if is_networked && !tells_leader {
-            mistakes.extend(check_leader_command(statement));
+            diagnostics.extend(check_leader_command(statement));
         }
         let without_network = if is_networked { None } else { check_network(statement) };
-        mistakes.extend(without_network.or_else(|| requests.check(statement)));
+        diagnostics.extend(without_network.or_else(|| requests.check(statement)));
         requests.note(statement);
         let listed = statement.action.protocols();
         if !listed.is_empty() {
             protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
         } else if spec.is_some() {
-            mistakes.extend(check_own_program(statement, &protocols));
+            diagnostics.extend(check_own_program(statement, &protocols));
             // The user's own program may have a leader and any types of messages.
             protocols.clear();
         }
         for protocol in &protocols {
-            mistakes.extend(check_leadership(statement, protocol, &protocols));
+            diagnostics.extend(check_leadership(statement, protocol, &protocols));
             if !any_type {
-                mistakes.extend(check_message_types(statement, protocol));
+                diagnostics.extend(check_message_types(statement, protocol));
             }
         }
     }
-    mistakes.extend(check_fault_periods(statements));
-    if mistakes.is_empty() {
-        mistakes.extend(check_stalls(statements));
+    diagnostics.extend(check_fault_periods(statements));
+    if diagnostics.is_empty() {
+        diagnostics.extend(check_stalls(statements));
     }
-    mistakes
+    diagnostics
 }
 
-/// Returns the mistake in the arguments of a command, or of a command that is nested in it.
+/// Returns the error in the arguments of a command, or of a command that is nested in it.
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
     statement.and_nested().find_map(|one| one.action.argument_error(one.place)).or_else(|| {
         let (words, place) =
@@ -88,7 +88,7 @@ pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
     })
 }
 
-/// Returns the first mistake of a command in a script for these protocols.
+/// Returns the first error of a command in a script for these protocols.
 pub(super) fn check_command(statement: &Statement, protocols: &[&'static Protocol]) -> Option<Diagnostic> {
     let check = |protocol: &&Protocol| {
         check_leadership(statement, protocol, protocols).or_else(|| check_message_types(statement, protocol))
@@ -115,7 +115,7 @@ pub fn own_program(statements: &[Statement]) -> Option<&Statement> {
     statements.find(|statement| statement.action.node_spec().is_some())
 }
 
-/// Returns the first command that makes servers run a program that talks TCP or UDP.
+/// Returns the first command that makes servers run a program that uses TCP or UDP.
 pub fn networked_program(statements: &[Statement]) -> Option<&Statement> {
     let mut statements = statements.iter().flat_map(Statement::and_nested);
     statements.find(|statement| statement.action.node_spec().is_some_and(|spec| spec.network.is_some()))
@@ -156,19 +156,19 @@ fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic
     )
 }
 
-/// Returns the mistake of choosing a protocol on the command line although `run` makes servers talk TCP or UDP.
+/// Returns the error of choosing a protocol on the command line although `run` makes servers use TCP or UDP.
 fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
     let message = format!("`run` conflicts with --protocol {}: both choose the server program", chosen.name);
     Diagnostic::new(message, run.place).label("these servers use TCP or UDP").help("remove --protocol")
 }
 
-/// Refuses a command about leaders if servers talk TCP or UDP, and no `role` command before it tells how to find the
+/// Refuses a command about leaders if servers use TCP or UDP, and no `role` command before it tells how to find the
 /// leader.
 fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
     let asking = statement.and_nested().find(|one| needs_leader(one))?;
-    let mistake =
+    let diagnostic =
         Diagnostic::new("cannot determine the leader", asking.place).label("these servers do not report their role");
-    Some(mistake.help("add `role \"COMMAND\"` before this line; COMMAND must exit with status 0 only on the leader"))
+    Some(diagnostic.help("add `role \"COMMAND\"` before this line; COMMAND must exit with status 0 only on the leader"))
 }
 
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.
@@ -181,8 +181,8 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.needs().network)?;
     let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
-    let mistake = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
-    Some(mistake.help(
+    let diagnostic = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
+    Some(diagnostic.help(
         "add `run \"COMMAND\" network=ip` before the servers start, or `network=localhost` for \
         programs that share one machine",
     ))
@@ -209,8 +209,8 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
         format!("use a protocol that has a leader: {}{also}", leading.join(" or "))
     };
     let label = format!("this command needs a leader, but {name} has none");
-    let mistake = Diagnostic::new(message, statement.place).label(label).help(help);
-    Some(mistake)
+    let diagnostic = Diagnostic::new(message, statement.place).label(label).help(help);
+    Some(diagnostic)
 }
 
 /// Refuses a type of messages that no node sends under this protocol.
@@ -227,8 +227,9 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
         format!("`{unknown}` messages exist only in {}\n", owners.join(" and "))
     };
     let listed: Vec<_> = known().collect();
-    let mistake = Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
-        .label(format!("this command refers to `{unknown}` messages, which {} never sends", protocol.name))
-        .help(format!("{elsewhere}{near}valid message types for {}: {}", protocol.name, listed.join(", ")));
-    Some(mistake)
+    let diagnostic =
+        Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
+            .label(format!("this command refers to `{unknown}` messages, which {} never sends", protocol.name))
+            .help(format!("{elsewhere}{near}valid message types for {}: {}", protocol.name, listed.join(", ")));
+    Some(diagnostic)
 }

@@ -50,7 +50,7 @@ pub trait Command: Any + fmt::Debug {
         None
     }
 
-    /// Returns whether the command begins a workload, which goes on beside the commands that follow.
+    /// Returns whether the command begins a workload, which continues alongside the commands that follow.
     fn begins_workload(&self) -> bool {
         self.workload_time().is_some()
     }
@@ -70,7 +70,7 @@ pub trait Command: Any + fmt::Debug {
         None
     }
 
-    /// Returns whether this check can run without judging anything. It then counts its own
+    /// Returns whether this check can run without checking anything. It then counts its own
     /// [judgments](crate::experiment::Runner::judgments); any other check is one whenever it runs.
     fn may_lack_evidence(&self) -> bool {
         false
@@ -144,7 +144,7 @@ pub trait Command: Any + fmt::Debug {
         None
     }
 
-    /// Returns what the command asks of a server or client that was started by hand, at whose console it was typed as
+    /// Returns what the command asks of a standalone server or client, at whose console it was typed as
     /// `typed_name`. Returns `None` for operations, and for commands that consoles do not have.
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         None
@@ -182,7 +182,7 @@ impl NodeNeeds {
     pub(super) const NODE_PROTOCOL: Self = Self { requests: RequestKinds::NodeProtocol, ..Self::NONE };
 }
 
-/// A request that a line at a console makes to a server or client started by hand.
+/// A request that a line at a console makes to a standalone server or client.
 #[derive(Clone, Copy, Debug)]
 pub enum ConsoleRequest<'c> {
     /// For a client: ask this server first.
@@ -197,13 +197,13 @@ pub enum ConsoleRequest<'c> {
     Show(ShownState),
     /// For a server: cut links to others.
     Cut(&'c LinkSelector),
-    /// For a server: mend links to others.
+    /// For a server: restore links to others.
     Mend(&'c LinkSelector),
-    /// For a server: mend the links to all others except these.
+    /// For a server: restore the links to all others except these.
     Connect(&'c [Target]),
 }
 
-/// The part of its state that a server started by hand prints.
+/// The part of its state that a standalone server prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ShownState {
     /// The decided blocks.

@@ -1,6 +1,6 @@
 //! Compares the runs of one script under several protocols.
 //!
-//! Equal runs give equal bytes. `docs/comparing.md` explains each figure.
+//! Equal runs give equal bytes. `docs/comparing.md` explains each metric.
 //!
 //! Deliberately missing: running the script, and a judgement which protocol is better.
 
@@ -44,7 +44,7 @@ impl ProtocolResult {
 }
 
 impl Comparison {
-    /// Returns the comparison for people: a header with the protocols, and a line for each figure.
+    /// Returns the comparison for people: a header with the protocols, and a line for each metric.
     #[must_use]
     pub fn table(&self) -> String {
         table::render(&self.results)
@@ -80,7 +80,7 @@ pub fn protocols_to_compare(statements: &[Statement]) -> Vec<&'static Protocol> 
     PROTOCOLS.iter().filter(is_one).collect()
 }
 
-/// Returns the mistake of comparing a script whose servers run a user's own program, because there is no protocol to
+/// Returns the error of comparing a script whose servers run a user's own program, because there is no protocol to
 /// choose.
 #[must_use]
 pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {

@@ -10,7 +10,7 @@ use crate::cluster::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, Sim
 use crate::experiment::command::Statement;
 use crate::experiment::state::{Experiment, HeldExit, WorkloadRun};
 
-/// Executes a command, and warns of network faults that the command lifted before they had an effect.
+/// Executes a command, and warns of network faults that the command cleared before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     // `when` is listed with the faults of messages, but only its nested command can be one.
     let is_fault = matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
@@ -29,7 +29,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
 }
 
 /// Restores broken connections whose links are no longer cut. This runs after every command, because several commands
-/// mend links.
+/// restore links.
 pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> {
     for (client, server) in experiment.client_links.broken() {
         if !experiment.cluster.switch().is_cut_either_way(client, server) {
@@ -133,14 +133,14 @@ pub fn settle(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Runs all events that are due now.
 fn catch_up(experiment: &mut Experiment) -> Result<(), RunError> {
-    // The end is fixed before the first event. By the wall clock, more events become due meanwhile, and programs that
+    // The end is fixed before the first event. In real time, more events become due meanwhile, and programs that
     // send messages all the time would let no command end.
     let present = experiment.cluster.present();
     with_nodes_ahead(experiment, |experiment| {
         while advance(experiment, present)? {}
         Ok(())
     })?;
-    // By the wall clock, the events took time. The next command begins now, not at the time of the last event.
+    // In real time, the events took time. The next command begins now, not at the time of the last event.
     experiment.cluster.advance_time(experiment.cluster.present())
 }
 

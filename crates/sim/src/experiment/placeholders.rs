@@ -1,6 +1,6 @@
 //! Finds misspelt placeholders in the command of a program: `{nam}`, `{adress}`, `{server:NAME}`.
 //!
-//! Deliberately missing: mistakes for text in braces that resembles no placeholder. awk, shells and JSON use braces
+//! Deliberately missing: errors for text in braces that resembles no placeholder. awk, shells and JSON use braces
 //! too.
 
 use splitbrain_script::{Diagnostic, SourceSpan, nearest};
@@ -10,16 +10,16 @@ const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PAT
 /// The words in `PATTERN` that are replaced by a property of each server.
 const IN_PATTERN: [&str; 3] = ["NAME", "ADDRESS", "ID"];
 
-/// Returns the mistake in the first misspelt placeholder of these texts, if there is one.
+/// Returns the error in the first misspelt placeholder of these texts, if there is one.
 pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSpan) -> Option<Diagnostic> {
     let (typed, meant) = texts.into_iter().find_map(|text| misspelt_in(text))?;
-    let mistake = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
+    let diagnostic = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
     let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(", "));
     let help = format!(
         "the placeholders are {known}\n`{{servers:PATTERN}}` repeats PATTERN for each server, replacing the words \
          {in_pattern} with that server's values"
     );
-    Some(mistake.label(format!("this command contains `{typed}`; did you mean `{meant}`?")).help(help))
+    Some(diagnostic.label(format!("this command contains `{typed}`; did you mean `{meant}`?")).help(help))
 }
 
 /// Returns the first misspelt placeholder of a text, and the known one that it resembles.
@@ -27,7 +27,8 @@ fn misspelt_in(text: &str) -> Option<(String, &'static str)> {
     text.match_indices('{').find_map(|(at, _)| {
         let (inside, _) = text[at + 1..].split_once('}')?;
         let (name, pattern) = inside.split_once(':').map_or((inside, None), |(name, pattern)| (name, Some(pattern)));
-        let is_word = !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphabetic() || letter == '_');
+        let is_word =
+            !name.is_empty() && name.chars().all(|character| character.is_ascii_alphabetic() || character == '_');
         // `${name}` is a variable of a shell, and `{{name}}` stands for the text `{name}`.
         if !is_word || text[..at].ends_with(['$', '{']) {
             return None;

@@ -20,7 +20,7 @@ use crate::experiment::check::{check_arguments, check_command, needs_leader};
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::concurrency::{end_operations, run_block};
 use crate::experiment::commands::networks::faults_in_words;
-use crate::experiment::commands::programs::ask_who_leads;
+use crate::experiment::commands::programs::detect_leader;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
 use crate::experiment::execution::{
     WaitEnd, await_compared_outputs, await_consoles, execute, report_held_exits, settle, wait_until,
@@ -98,14 +98,14 @@ pub struct ScriptOutcome {
     /// The findings, in the order in which checks reported them.
     pub findings: Vec<ScriptFinding>,
     /// Why the run stopped before its end, or `None` if it did not. The text may have several lines; all but the first
-    /// begin with two blanks.
+    /// begin with two spaces.
     pub stopped: Option<String>,
     /// Why the run stopped before its end, as data.
     pub stop_reason: Option<StopReason>,
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
     /// if the run stopped before its end. They do not change the verdict.
     pub unanswered: Option<UnansweredOperations>,
-    /// The consistency that the servers promise to clients, if no command of the script has judged the answers. `None`
+    /// The consistency that the servers promise to clients, if no command of the script has checked the answers. `None`
     /// also if the script damaged too many disks for any promise, or if the run stopped before its end.
     pub unjudged_promise: Option<Consistency>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
@@ -248,7 +248,7 @@ impl Runner {
         }
     }
 
-    /// Returns the mistake in a command under the protocols that servers run now, if there is one.
+    /// Returns the error in a command under the protocols that servers run now, if there is one.
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
         let error = check_arguments(statement).or_else(|| check_join(&self.experiment, statement));
@@ -273,8 +273,8 @@ impl Runner {
         self.run_followed_by(statement, None)
     }
 
-    /// Executes a command as [`run`](Self::run) does, and lets Ctrl-C end it if it waits. Operations and workloads that it
-    /// has begun go on. Commands that start nodes cannot be cancelled: later commands rely on these nodes.
+    /// Executes a command as [`run`](Self::run) does, and lets Ctrl-C end it if it waits. Operations and workloads that
+    /// it has begun continue. Commands that start nodes cannot be cancelled: later commands rely on these nodes.
     ///
     /// # Errors
     /// If the run cannot continue.
@@ -334,17 +334,17 @@ impl Runner {
             )
         });
         self.warn_of_absent_majority(statement)?;
-        // Servers that talk TCP or UDP do not report their roles, so the leader is determined anew for each command
+        // Servers that use TCP or UDP do not report their roles, so the leader is determined again for each command
         // that needs it.
         if self.experiment.settings.leader_command.is_some() && statement.and_nested().any(needs_leader) {
-            ask_who_leads(&mut self.experiment)?;
+            detect_leader(&mut self.experiment)?;
         }
         execute(&mut self.experiment, statement)?;
         // In a fault period the next fault must be able to interrupt what a typed line has started.
         if !self.experiment.fault_periods.is_open {
             await_consoles(&mut self.experiment)?;
         }
-        // In a run by the wall clock, consecutive `async` commands are settled together, so that their clients work at
+        // In a real-time run, consecutive `async` commands are settled together, so that their clients work at
         // the same time. Every other command finds all earlier operations begun.
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);
         let is_one_of_several = begins_operation(statement) && next.is_some_and(begins_operation);
@@ -395,7 +395,7 @@ impl Runner {
     /// Starts the processes of several nodes at once, if `statements` begins with commands that each join a node.
     /// Returns the number of these commands, at most [`JOINS_TOGETHER`].
     ///
-    /// Only included protocols start early. Programs of the user's start when they join, because they may build
+    /// Only included protocols start early. User programs start when they join, because they may build
     /// themselves at their start, or share a resource.
     fn start_together(&mut self, statements: &[Statement]) -> usize {
         let joining = statements.iter().map_while(|statement| statement.action.joins()).take(JOINS_TOGETHER);
@@ -572,8 +572,8 @@ impl Runner {
         self.experiment.unanswered(&self.script_name)
     }
 
-    /// Returns the consistency that servers promise to clients, unless a command has judged the answers or the script
-    /// has damaged too many disks for any promise. Servers that talk TCP promise nothing, and other clients write there.
+    /// Returns the consistency that servers promise to clients, unless a command has checked the answers or the script
+    /// has damaged too many disks for any promise. Servers that use TCP promise nothing, and other clients write there.
     fn unjudged_promise(&self) -> Option<Consistency> {
         let experiment = &self.experiment;
         let has_network = experiment.settings.server_program.networked().is_some();
@@ -623,7 +623,7 @@ impl Runner {
         !self.experiment.servers_of(client).is_empty()
     }
 
-    /// Returns whether a workload runs whose answers can be judged before its end.
+    /// Returns whether a workload runs whose answers can be checked before its end.
     #[must_use]
     pub fn judges_workload_so_far(&self) -> bool {
         self.experiment.workloads.running.as_ref().is_some_and(|run| !run.workload.measures_the_end())

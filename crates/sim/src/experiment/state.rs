@@ -66,7 +66,7 @@ pub struct Experiment {
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,
     pub repetitions: Repetitions,
-    /// The evidence of the run so far, if a command will judge it.
+    /// The evidence of the run so far, if a command will check it.
     pub evidence: Option<Evidence>,
     pub reports: Reports,
     pub gaps: GapLog,
@@ -98,7 +98,7 @@ pub struct HeldExit {
 #[derive(Debug, Default)]
 pub struct Repetitions {
     /// How often each command that selects random servers was executed, by its canonical text. Each execution draws
-    /// anew.
+    /// again.
     pub draws: BTreeMap<String, u64>,
     /// The number of rounds of `stabilize`, which identifies each round.
     pub stabilize_rounds: u64,

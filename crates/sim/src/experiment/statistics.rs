@@ -1,6 +1,6 @@
-//! Computes the figures of a run: operations and their latencies, the time without a leader, and the traffic.
+//! Computes the metrics of a run: operations and their latencies, the time without a leader, and the traffic.
 //!
-//! `docs/comparing.md` says what each figure means.
+//! `docs/comparing.md` says what each metric means.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -11,19 +11,19 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{Event, EventHeader, Leader, Measure, NodeEvent, Observer, OperationEvent};
 use splitbrain_core::wire::{Completion, ErrorCode};
 
-/// Computes the figures of a run. Clones share them: one observes the run, and another returns the result.
+/// Computes the metrics of a run. Clones share them: one observes the run, and another returns the result.
 #[derive(Clone, Default)]
 pub struct Statistics(Rc<RefCell<Gathered>>);
 
 impl Statistics {
-    /// Returns the figures so far. They are complete when the run is over.
+    /// Returns the metrics so far. They are complete when the run is over.
     #[must_use]
     pub fn figures(&self) -> Figures {
         self.0.borrow().figures.clone()
     }
 }
 
-/// The figures of a run.
+/// The metrics of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
     /// How many operations were answered by a server, whatever the answer.
@@ -98,7 +98,7 @@ impl Latencies {
     }
 }
 
-/// The figures so far, and what is needed to continue them.
+/// The metrics so far, and what is needed to continue them.
 #[derive(Default)]
 struct Gathered {
     figures: Figures,
@@ -171,7 +171,7 @@ impl Gathered {
         }
     }
 
-    /// Completes the figures at the end of the run. Operations in progress count as unknown. A second call changes
+    /// Completes the metrics at the end of the run. Operations in progress count as unknown. A second call changes
     /// nothing: `Stopped` may follow `End`.
     fn conclude(&mut self, at: Time) {
         self.end_leaderless(at);

@@ -37,7 +37,7 @@ pub fn is_between_clients((from, to): LinkEnds) -> bool {
 pub(super) struct Link {
     /// The faults in force. Kinds without faults are absent.
     faults: BTreeMap<FaultKind, FaultSet>,
-    /// Whether a fault for a limited number of messages has applied to the last of them, and is to be lifted.
+    /// Whether a fault for a limited number of messages has applied to the last of them, and is to be cleared.
     pub has_used_up: bool,
     /// The number of cuts so far; see [`Link::epoch`].
     epoch: u32,
@@ -77,9 +77,9 @@ impl FaultKind {
     }
 }
 
-/// Setting, lifting and reading faults.
+/// Setting, clearing and reading faults.
 impl Link {
-    /// Puts a fault in force, or lifts faults if its chance or rate is 0. Returns whether that changes anything.
+    /// Puts a fault in force, or clears faults if its probability or rate is 0. Returns whether that changes anything.
     pub fn set(
         &mut self,
         id: FaultId,
@@ -89,9 +89,9 @@ impl Link {
         registry: &mut FaultRegistry,
     ) -> bool {
         let (kind, filter) = (FaultKind::of(rule.fault), &rule.filter);
-        // A chance of 0 for the next few messages is a fault of its own instead, which exempts them.
+        // A probability of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
-            return self.lift_of_kind(kind, registry, |faults| match filter.kind.as_deref() {
+            return self.clear_of_kind(kind, registry, |faults| match filter.kind.as_deref() {
                 None => faults.remove(|_| true),
                 named => faults.remove_of_type(named, |_| true),
             });
@@ -106,47 +106,47 @@ impl Link {
         if filter.next.is_none() {
             let is_replaced =
                 |other: &FaultRule| (other.is_for_whole_link(), &other.filter) == (is_for_whole_link, filter);
-            self.lift_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), is_replaced));
+            self.clear_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), is_replaced));
         }
         registry.note_change(id, rule.fault, ends, 1);
         self.faults.entry(kind).or_default().insert(id, ends, rule.clone(), draw_key);
         true
     }
 
-    /// Lifts the faults that `which` selects by their kind, action or message type. Returns whether there were any.
-    pub fn lift(&mut self, registry: &mut FaultRegistry, which: impl Fn(&FaultRule) -> bool) -> bool {
-        let lifted = self.faults.values_mut().flat_map(|faults| faults.remove(&which)).collect();
-        self.note_lifted(lifted, registry)
+    /// Clears the faults that `which` selects by their kind, action or message type. Returns whether there were any.
+    pub fn clear(&mut self, registry: &mut FaultRegistry, which: impl Fn(&FaultRule) -> bool) -> bool {
+        let cleared = self.faults.values_mut().flat_map(|faults| faults.remove(&which)).collect();
+        self.note_cleared(cleared, registry)
     }
 
-    /// Lifts the faults that have applied to their last message, which had this type.
-    pub fn lift_used_up(&mut self, message_type: &str, registry: &mut FaultRegistry) {
+    /// Clears the faults that have applied to their last message, which had this type.
+    pub fn clear_used_up(&mut self, message_type: &str, registry: &mut FaultRegistry) {
         if std::mem::take(&mut self.has_used_up) {
-            let lifted = self.faults.values_mut().flat_map(|faults| faults.remove_used_up(message_type)).collect();
-            self.note_lifted(lifted, registry);
+            let cleared = self.faults.values_mut().flat_map(|faults| faults.remove_used_up(message_type)).collect();
+            self.note_cleared(cleared, registry);
         }
     }
 
-    fn lift_of_kind(
+    fn clear_of_kind(
         &mut self,
         kind: FaultKind,
         registry: &mut FaultRegistry,
         remove: impl FnOnce(&mut FaultSet) -> Vec<ActiveFault>,
     ) -> bool {
-        let lifted = self.faults.get_mut(&kind).map(remove).unwrap_or_default();
-        self.note_lifted(lifted, registry)
+        let cleared = self.faults.get_mut(&kind).map(remove).unwrap_or_default();
+        self.note_cleared(cleared, registry)
     }
 
     /// Records that these faults were removed. Returns whether there are any.
-    fn note_lifted(&mut self, mut lifted: Vec<ActiveFault>, registry: &mut FaultRegistry) -> bool {
+    fn note_cleared(&mut self, mut cleared: Vec<ActiveFault>, registry: &mut FaultRegistry) -> bool {
         self.faults.retain(|_, faults| !faults.is_empty());
         // If several faults of one script line had no effect, the warnings come in the order of this list: that of the
         // kinds, but the rate last.
-        lifted.sort_by_key(|fault| {
+        cleared.sort_by_key(|fault| {
             let kind = FaultKind::of(fault.rule.fault);
             (kind == FaultKind::Rate, kind, fault.precedence)
         });
-        for fault in &lifted {
+        for fault in &cleared {
             registry.note_change(fault.id, fault.rule.fault, fault.ends, -1);
             registry.remove_link(fault.id);
         }
@@ -154,14 +154,14 @@ impl Link {
             // Messages in flight keep the arrival that the old rate gave them. A later rate starts with an idle link.
             self.busy_until = Time(0);
         }
-        !lifted.is_empty()
+        !cleared.is_empty()
     }
 
     /// Begins a new epoch after the link was cut. `stopped` is the number of messages in flight and held that the cut
     /// stops.
     ///
     /// The messages are counted as an effect of the cut here, though those in flight are lost only when they would
-    /// arrive: the cut may be lifted by then, and would be reported as unused.
+    /// arrive: the cut may be cleared by then, and would be reported as unused.
     pub fn begin_epoch(&mut self, stopped: u64, registry: &mut FaultRegistry) {
         self.count_cut_effect(stopped, registry);
         self.epoch += 1;

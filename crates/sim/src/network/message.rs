@@ -1,7 +1,7 @@
 //! Decides for each message whether it is lost, held, delayed or duplicated on its link.
 //!
 //! [`Switch::send`] decides when a message is sent, in this order. A cut loses the message. Then the newest `drop`,
-//! `hold` or `deliver` that applies decides whether it passes. Then it may be lost by chance. Then duplication,
+//! `hold` or `deliver` that applies decides whether it passes. Then it may be lost at random. Then duplication,
 //! reordering, the rate and the delay decide when it arrives, and whether twice. [`Switch::arrive`] decides again when
 //! the message reaches the end of the link, where a `hold` that was set meanwhile stops it. A cut that was set
 //! meanwhile shows in the link's epoch.
@@ -45,7 +45,7 @@ impl SentMessage<'_> {
 pub enum SendKind {
     /// A node sends the message.
     Sent,
-    /// The message was held, and its hold is lifted. All faults except holds apply as if it were sent now.
+    /// The message was held, and its hold is cleared. All faults except holds apply as if it were sent now.
     Released,
     /// The message was held, and `deliver` sends it on. Only a cut stops it.
     Delivered,
@@ -150,7 +150,7 @@ impl Link {
             Ok(admission) => self.transmit(message, admission, registry),
             Err(stopped) => stopped,
         };
-        self.lift_used_up(message.payload.kind(), registry);
+        self.clear_used_up(message.payload.kind(), registry);
         result
     }
 
@@ -185,7 +185,7 @@ impl Link {
         }
     }
 
-    /// Decides whether a message that the filters let pass is lost by chance, and when it arrives.
+    /// Decides whether a message that the filters let pass is lost at random, and when it arrives.
     fn transmit(
         &mut self,
         message: &SentMessage<'_>,
@@ -203,7 +203,7 @@ impl Link {
             [FaultKind::Loss, FaultKind::Duplicate, FaultKind::Reorder, FaultKind::Delay]
                 .map(|kind| self.draw(kind, message.payload.kind()));
         match loss {
-            // `deliver` saves the message from being lost by chance. The trace mentions that only if the draw would
+            // `deliver` saves the message from being lost at random. The trace mentions that only if the draw would
             // have lost it.
             Some(loss) if hold_bypass != HoldBypass::None => let_through |= loss.is_chosen(),
             Some(loss) if self.choose(loss, registry) => return SendResult::Lost(LossReason::Loss),
@@ -367,7 +367,7 @@ impl Link {
     /// Returns whether the fault chooses the message, and counts that as a decision of the fault.
     fn choose(&mut self, drawn: DrawnFault<'_>, registry: &mut FaultRegistry) -> bool {
         let is_chosen = drawn.is_chosen();
-        // A chance of 0 exempts messages from an older fault: each message that it does not choose is an effect.
+        // A probability of 0 exempts messages from an older fault: each message that it does not choose is an effect.
         let has_effect = is_chosen || drawn.deciding.fault.is_nothing();
         self.count_decision(drawn.deciding, has_effect, registry);
         is_chosen

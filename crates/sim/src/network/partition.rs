@@ -6,12 +6,12 @@ use splitbrain_core::base::{Draw, NodeName};
 
 use crate::network::link::LinkEnds;
 
-/// The links that a partition cuts and mends.
+/// The links that a partition cuts and restores.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
     /// The links that the partition cuts.
     pub cuts: BTreeSet<LinkEnds>,
-    /// The links that the partition mends.
+    /// The links that the partition restores.
     pub mends: BTreeSet<LinkEnds>,
     /// The partition in words: `s1 | s2 s3`.
     pub text: String,
@@ -99,7 +99,8 @@ impl Partition {
         Self::by_direction(servers, text, |from, to| sees(place(from), place(to)))
     }
 
-    /// Returns the partition that cuts the links between two servers for which `passes` is false, and mends the others.
+    /// Returns the partition that cuts the links between two servers for which `passes` is false, and restores the
+    /// others.
     fn by_direction(servers: &[NodeName], text: String, passes: impl Fn(NodeName, NodeName) -> bool) -> Self {
         let links = servers.iter().flat_map(|&from| servers.iter().map(move |&to| (from, to)));
         let (mends, cuts) = links.filter(|(from, to)| from != to).partition(|&(from, to)| passes(from, to));

@@ -70,7 +70,7 @@ pub(super) struct FaultRegistry {
     unused: Vec<UnusedFault>,
 }
 
-/// The number of a command, the kind of its fault, a link, and 1 if the fault has begun there or -1 if it was lifted.
+/// The number of a command, the kind of its fault, a link, and 1 if the fault has begun there or -1 if it was cleared.
 type LinkChange = (u64, &'static str, (NodeName, NodeName), i32);
 
 /// The effects of a command's faults so far.
@@ -122,7 +122,7 @@ impl FaultRegistry {
         self.changes.get_or_insert_default();
     }
 
-    /// Records that a fault has begun on a link, with a `sign` of 1, or was lifted there, with -1.
+    /// Records that a fault has begun on a link, with a `sign` of 1, or was cleared there, with -1.
     pub fn note_change(&mut self, id: FaultId, fault: LinkFault, ends: (NodeName, NodeName), sign: i32) {
         if let Some(changes) = &mut self.changes {
             changes.push((id.number, fault.name(), ends, sign));

@@ -19,7 +19,7 @@ pub struct Switch {
     /// The partition in force. It is kept even if it cuts no link now, since it may cut those of servers that join
     /// later.
     partition: Option<FaultId>,
-    /// Whether a fault may have been set or lifted since the last [`Switch::take_change`].
+    /// Whether a fault may have been set or cleared since the last [`Switch::take_change`].
     has_changed: bool,
 }
 
@@ -109,35 +109,35 @@ impl Switch {
         was_open
     }
 
-    /// Lifts the cuts of one direction, in both layers. Returns whether there were any.
+    /// Clears the cuts of one direction, in both layers. Returns whether there were any.
     pub fn mend(&mut self, ends: LinkEnds) -> bool {
-        self.lift(ends, FaultRule::is_cut)
+        self.clear(ends, FaultRule::is_cut)
     }
 
-    /// Lifts the cuts between two nodes, in both directions and layers. Returns whether there were any.
+    /// Clears the cuts between two nodes, in both directions and layers. Returns whether there were any.
     pub fn mend_both_ways(&mut self, one: NodeName, other: NodeName) -> bool {
-        // `map` mends both directions before `contains` looks at the result; `any` would stop at the first.
+        // `map` restores both directions before `contains` looks at the result; `any` would stop at the first.
         both_ways(one, other).map(|ends| self.mend(ends)).contains(&true)
     }
 
-    /// Lifts all cuts between this node and others, except those by a partition.
+    /// Clears all cuts between this node and others, except those by a partition.
     pub fn mend_links_of(&mut self, node: NodeName) {
-        self.lift_everywhere(|(from, to), rule| {
+        self.clear_everywhere(|(from, to), rule| {
             [from, to].contains(&node) && rule.fault == LinkFault::Cut(CutLayer::Pair)
         });
     }
 
-    /// Begins a partition, which replaces the last one. Lifts the cuts of the last partition except where the new one
+    /// Begins a partition, which replaces the last one. Clears the cuts of the last partition except where the new one
     /// has a cut too; the caller then makes the new cuts with [`Switch::cut`].
     pub fn begin_partition(&mut self, id: FaultId, is_cut: impl Fn(LinkEnds) -> bool) {
         // The partition itself counts as one link, so that it is not over while it cuts no link.
         self.registry.add_link(id, None);
         self.end_partition();
         self.partition = Some(id);
-        self.lift_everywhere(|ends, rule| rule.fault == LinkFault::Cut(CutLayer::Partition) && !is_cut(ends));
+        self.clear_everywhere(|ends, rule| rule.fault == LinkFault::Cut(CutLayer::Partition) && !is_cut(ends));
     }
 
-    /// Lifts the partition itself, but none of its cuts.
+    /// Clears the partition itself, but none of its cuts.
     fn end_partition(&mut self) {
         if let Some(last) = self.partition.take() {
             self.registry.remove_link(last);
@@ -160,8 +160,8 @@ impl Switch {
 
 /// All other faults.
 impl Switch {
-    /// Puts a fault of one direction in force, or lifts faults if its chance or rate is 0. Returns whether that changes
-    /// anything.
+    /// Puts a fault of one direction in force, or clears faults if its probability or rate is 0. Returns whether that
+    /// changes anything.
     pub fn set_fault(&mut self, ends: LinkEnds, id: FaultId, rule: &FaultRule) -> bool {
         let (from, to) = ends;
         self.has_changed = true;
@@ -187,33 +187,33 @@ impl Switch {
         self.registry.remove_link(id);
     }
 
-    /// Lifts the holds of one direction that select this message type, or all holds without a type. Returns whether
+    /// Clears the holds of one direction that select this message type, or all holds without a type. Returns whether
     /// there were any.
     pub fn release(&mut self, ends: LinkEnds, kind: Option<&str>) -> bool {
-        self.lift(ends, |rule| rule.is_hold() && rule.filter.is_meant_by(kind))
+        self.clear(ends, |rule| rule.is_hold() && rule.filter.is_meant_by(kind))
     }
 
-    /// Lifts every fault of every link except delays and rates.
+    /// Clears every fault of every link except delays and rates.
     pub fn heal(&mut self) {
         self.end_partition();
-        self.lift_everywhere(|_, rule| !rule.is_pace());
+        self.clear_everywhere(|_, rule| !rule.is_pace());
     }
 
-    /// Lifts the delays and rates of every link.
+    /// Clears the delays and rates of every link.
     pub fn reset_pace(&mut self) {
-        self.lift_everywhere(|_, rule| rule.is_pace());
+        self.clear_everywhere(|_, rule| rule.is_pace());
     }
 
-    /// Lifts the faults of one direction that `which` selects. Returns whether there were any.
-    fn lift(&mut self, ends: LinkEnds, which: impl Fn(&FaultRule) -> bool) -> bool {
+    /// Clears the faults of one direction that `which` selects. Returns whether there were any.
+    fn clear(&mut self, ends: LinkEnds, which: impl Fn(&FaultRule) -> bool) -> bool {
         self.has_changed = true;
-        self.links.get_mut(ends).is_some_and(|link| link.lift(&mut self.registry, which))
+        self.links.get_mut(ends).is_some_and(|link| link.clear(&mut self.registry, which))
     }
 
-    fn lift_everywhere(&mut self, which: impl Fn(LinkEnds, &FaultRule) -> bool) {
+    fn clear_everywhere(&mut self, which: impl Fn(LinkEnds, &FaultRule) -> bool) {
         self.has_changed = true;
         for (ends, link) in self.links.iter_mut() {
-            link.lift(&mut self.registry, |rule| which(ends, rule));
+            link.clear(&mut self.registry, |rule| which(ends, rule));
         }
     }
 }
@@ -230,12 +230,12 @@ impl Switch {
         self.registry.collect_changes();
     }
 
-    /// Returns on which links faults have begun or were lifted since the last call.
+    /// Returns on which links faults have begun or were cleared since the last call.
     pub fn take_fault_changes(&mut self) -> Vec<FaultChange> {
         self.registry.take_changes()
     }
 
-    /// Returns whether a fault may have been set or lifted since the last call.
+    /// Returns whether a fault may have been set or cleared since the last call.
     pub fn take_change(&mut self) -> bool {
         std::mem::take(&mut self.has_changed)
     }
@@ -251,7 +251,7 @@ impl Switch {
         both_ways(one, other).into_iter().any(|ends| self.is_cut_one_way(ends))
     }
 
-    /// Returns whether a fault of this direction may treat messages differently: by their type, by chance, or by their
+    /// Returns whether a fault of this direction may treat messages differently: by their type, at random, or by their
     /// length.
     #[must_use]
     pub fn picks_messages(&self, ends: LinkEnds) -> bool {

@@ -27,7 +27,7 @@ pub(super) struct DiskFaults {
 }
 
 impl DiskFaults {
-    /// Returns the faults that can be lifted, each with the warning for a fault that had no effect.
+    /// Returns the faults that can be cleared, each with the warning for a fault that had no effect.
     fn all(&self, no_full_disk: NoEffect) -> impl Iterator<Item = (TrackedFault, &'static str, NoEffect)> {
         let single = [
             (self.lie, "lie", NoEffect::NoSyncSkipped),
@@ -64,7 +64,7 @@ pub enum NodeState {
 }
 
 impl NodeDisk {
-    /// Activates a fault, or lifts all faults. Returns the faults that were replaced or lifted without having had an
+    /// Activates a fault, or clears all faults. Returns the faults that were replaced or cleared without having had an
     /// effect.
     ///
     /// # Errors
@@ -135,7 +135,7 @@ impl NodeDisk {
         self.faults.torn = Some(TrackedFault { line: 0, has_effect: true });
     }
 
-    /// Lifts `torn` at a crash. Returns the warning if there was nothing to tear.
+    /// Clears `torn` at a crash. Returns the warning if there was nothing to tear.
     pub fn use_up_torn(&mut self, had_unsynced_data: bool) -> Option<UnusedFault> {
         let torn = self.faults.torn.take()?;
         if had_unsynced_data { None } else { torn.unused("torn", NoEffect::AllSynced) }
@@ -170,7 +170,7 @@ impl NodeDisk {
         Ok(Vec::from_iter(unused))
     }
 
-    /// Returns whether a fault is active that `heal` lifts.
+    /// Returns whether a fault is active that `heal` clears.
     #[must_use]
     pub fn has_fault(&self) -> bool {
         self.faults.all(NoEffect::NoCallFailed).next().is_some()

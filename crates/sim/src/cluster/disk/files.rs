@@ -16,7 +16,7 @@ const FLIPPED_BIT: u8 = 1;
 /// The location of a node's files.
 #[derive(Clone, Debug)]
 pub enum NodeFiles {
-    /// A folder, which may be absent until the node has files.
+    /// A directory, which may be absent until the node has files.
     Folder(PathBuf),
     /// The memory of the master.
     Memory(MemoryFolder),
@@ -26,13 +26,13 @@ impl NodeFiles {
     /// Checks that there are no files yet.
     ///
     /// # Errors
-    /// If there are files, or the folder cannot be read.
+    /// If there are files, or the directory cannot be read.
     pub fn check_empty(&self) -> Result<(), SystemError> {
         if self.names()?.is_empty() {
             return Ok(());
         }
         let place = match self {
-            Self::Folder(folder) => folder.display().to_string(),
+            Self::Folder(directory) => directory.display().to_string(),
             Self::Memory(_) => "memory".to_owned(),
         };
         let source = io::Error::other("the directory is not empty; it contains files from another run");
@@ -42,16 +42,16 @@ impl NodeFiles {
     /// Returns the names of everything that is there, sorted.
     ///
     /// # Errors
-    /// If the folder cannot be read.
+    /// If the directory cannot be read.
     pub fn names(&self) -> Result<Vec<String>, SystemError> {
         match self {
-            Self::Folder(folder) => {
+            Self::Folder(directory) => {
                 let name = |entry: &DirEntry| entry.file_name().to_string_lossy().into_owned();
-                let mut names: Vec<_> = entries(folder)?.iter().map(name).collect();
+                let mut names: Vec<_> = entries(directory)?.iter().map(name).collect();
                 names.sort();
                 Ok(names)
             }
-            Self::Memory(folder) => Ok(folder.with(|files| files.keys().cloned().collect())),
+            Self::Memory(directory) => Ok(directory.with(|files| files.keys().cloned().collect())),
         }
     }
 
@@ -64,8 +64,8 @@ impl NodeFiles {
         for name in self.names()? {
             match (self, self.length(&name)?) {
                 (_, Some(length)) => found.push((name, length)),
-                (Self::Folder(folder), None) if folder.join(&name).is_dir() => {
-                    let below = Self::Folder(folder.join(&name)).all_files()?;
+                (Self::Folder(directory), None) if directory.join(&name).is_dir() => {
+                    let below = Self::Folder(directory.join(&name)).all_files()?;
                     found.extend(below.into_iter().map(|(path, length)| (format!("{name}/{path}"), length)));
                 }
                 (_, None) => {}
@@ -74,19 +74,19 @@ impl NodeFiles {
         Ok(found)
     }
 
-    /// Returns the length of a file in bytes. `None` if there is no file with this name, but nothing, or a folder, link
-    /// or pipe.
+    /// Returns the length of a file in bytes. `None` if there is no file with this name, but nothing, or a directory,
+    /// link or pipe.
     ///
     /// # Errors
-    /// If the folder cannot be accessed.
+    /// If the directory cannot be accessed.
     pub fn length(&self, name: &str) -> Result<Option<u64>, SystemError> {
         match self {
-            Self::Folder(folder) => {
-                let path = folder.join(name);
+            Self::Folder(directory) => {
+                let path = directory.join(name);
                 let found = if_there(fs::symlink_metadata(&path)).map_err(failed("stat", &path))?;
                 Ok(found.filter(fs::Metadata::is_file).map(|metadata| metadata.len()))
             }
-            Self::Memory(folder) => Ok(folder.with(|files| files.get(name).map(|bytes| bytes.len() as u64))),
+            Self::Memory(directory) => Ok(directory.with(|files| files.get(name).map(|bytes| bytes.len() as u64))),
         }
     }
 
@@ -96,8 +96,8 @@ impl NodeFiles {
     /// If the file cannot be read.
     pub fn beginning(&self, name: &str, length: u64) -> Result<Vec<u8>, SystemError> {
         match self {
-            Self::Folder(folder) => {
-                let path = folder.join(name);
+            Self::Folder(directory) => {
+                let path = directory.join(name);
                 let Some(file) = if_there(open_in_place(&path)).map_err(failed("open", &path))? else {
                     return Ok(Vec::new());
                 };
@@ -105,10 +105,10 @@ impl NodeFiles {
                 file.take(length).read_to_end(&mut bytes).map_err(failed("read", &path))?;
                 Ok(bytes)
             }
-            Self::Memory(folder) => {
+            Self::Memory(directory) => {
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
                 let beginning = |bytes: &Vec<u8>| bytes[..bytes.len().min(length)].to_vec();
-                Ok(folder.with(|files| files.get(name).map(beginning).unwrap_or_default()))
+                Ok(directory.with(|files| files.get(name).map(beginning).unwrap_or_default()))
             }
         }
     }
@@ -117,7 +117,7 @@ impl NodeFiles {
     #[must_use]
     pub fn owner_access(&self) -> Option<OwnerAccess> {
         match self {
-            Self::Folder(folder) => Some(OwnerAccess::to_directories(folder)),
+            Self::Folder(directory) => Some(OwnerAccess::to_directories(directory)),
             Self::Memory(_) => None,
         }
     }
@@ -127,9 +127,9 @@ impl NodeFiles {
     /// # Errors
     /// If the directory is a symbolic link, or the file cannot be copied.
     pub fn detach(&self, name: &str) -> Result<bool, SystemError> {
-        let Self::Folder(folder) = self else { return Ok(false) };
-        let path = folder.join(name);
-        if folder.is_symlink() {
+        let Self::Folder(directory) = self else { return Ok(false) };
+        let path = directory.join(name);
+        if directory.is_symlink() {
             let reason = "the node has replaced its data directory by a symbolic link; keep its files in the directory";
             return Err(failed("apply a fault to", &path)(io::Error::other(reason)));
         }
@@ -137,7 +137,7 @@ impl NodeFiles {
         if file.nlink() == 1 {
             return Ok(false);
         }
-        let mut names: Vec<_> = self.all_files()?.into_iter().map(|(name, _)| folder.join(name)).collect();
+        let mut names: Vec<_> = self.all_files()?.into_iter().map(|(name, _)| directory.join(name)).collect();
         names.retain(|name| name.symlink_metadata().is_ok_and(|other| other.ino() == file.ino()));
         detach_from_other_links(&names).map_err(failed("copy", &path))
     }
@@ -148,8 +148,8 @@ impl NodeFiles {
     /// If the file cannot be truncated.
     pub fn cut(&self, name: &str, length: u64) -> Result<(), SystemError> {
         match self {
-            Self::Folder(folder) => {
-                let path = folder.join(name);
+            Self::Folder(directory) => {
+                let path = directory.join(name);
                 if self.length(name)?.is_none_or(|found| found <= length) {
                     return Ok(());
                 }
@@ -157,9 +157,9 @@ impl NodeFiles {
                 let _access = OwnerAccess::to_write(&path);
                 open_in_place(&path).and_then(|file| file.set_len(length)).map_err(failed("cut", &path))
             }
-            Self::Memory(folder) => {
+            Self::Memory(directory) => {
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
-                folder.with(|files| {
+                directory.with(|files| {
                     if let Some(bytes) = files.get_mut(name) {
                         bytes.truncate(length);
                     }
@@ -175,8 +175,8 @@ impl NodeFiles {
     /// If the byte cannot be read or written.
     pub fn flip(&self, name: &str, offset: u64) -> Result<(), SystemError> {
         match self {
-            Self::Folder(folder) => {
-                let path = folder.join(name);
+            Self::Folder(directory) => {
+                let path = directory.join(name);
                 let _access = OwnerAccess::to_write(&path);
                 let flip = || {
                     let file = open_in_place(&path)?;
@@ -186,9 +186,9 @@ impl NodeFiles {
                 };
                 flip().map_err(failed("flip a bit in", &path))
             }
-            Self::Memory(folder) => {
+            Self::Memory(directory) => {
                 let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-                folder.with(|files| {
+                directory.with(|files| {
                     let byte = files.get_mut(name).and_then(|bytes| bytes.get_mut(offset));
                     if let Some(byte) = byte {
                         *byte ^= FLIPPED_BIT;
@@ -205,12 +205,12 @@ impl NodeFiles {
     /// If the file cannot be renamed.
     pub fn rename(&self, name: &str, to: &str) -> Result<(), SystemError> {
         match self {
-            Self::Folder(folder) => {
-                let path = folder.join(name);
-                fs::rename(&path, folder.join(to)).map_err(failed("rename", &path))
+            Self::Folder(directory) => {
+                let path = directory.join(name);
+                fs::rename(&path, directory.join(to)).map_err(failed("rename", &path))
             }
-            Self::Memory(folder) => {
-                folder.with(|files| {
+            Self::Memory(directory) => {
+                directory.with(|files| {
                     let bytes = files.remove(name);
                     files.extend(bytes.map(|bytes| (to.to_owned(), bytes)));
                 });
@@ -224,10 +224,10 @@ impl NodeFiles {
     /// # Errors
     /// If something cannot be deleted.
     pub fn wipe(&self) -> Result<bool, SystemError> {
-        if let Self::Folder(folder) = self
-            && folder.is_symlink()
+        if let Self::Folder(directory) = self
+            && directory.is_symlink()
         {
-            return fs::remove_file(folder).map(|()| true).map_err(failed("remove", folder));
+            return fs::remove_file(directory).map(|()| true).map_err(failed("remove", directory));
         }
         let _access = self.owner_access();
         let had_files = !self.names()?.is_empty();
@@ -239,17 +239,17 @@ impl NodeFiles {
     /// # Errors
     /// If something cannot be removed.
     pub fn remove_others(&self, keep: impl Fn(&str) -> bool) -> Result<(), SystemError> {
-        let folder = match self {
-            Self::Folder(folder) => folder,
-            Self::Memory(folder) => {
-                folder.with(|files| files.retain(|name, _| keep(name)));
+        let directory = match self {
+            Self::Folder(directory) => directory,
+            Self::Memory(directory) => {
+                directory.with(|files| files.retain(|name, _| keep(name)));
                 return Ok(());
             }
         };
-        for entry in entries(folder)? {
+        for entry in entries(directory)? {
             let path = entry.path();
             let found = entry.file_type().map_err(failed("stat", &path))?;
-            // This includes a folder or link in the place of a file that is to be kept.
+            // This includes a directory or link in the place of a file that is to be kept.
             if !found.is_file() || !entry.file_name().to_str().is_some_and(&keep) {
                 remove_tree(&path).map_err(failed("remove", &path))?;
             }
@@ -265,14 +265,14 @@ fn open_in_place(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).custom_flags(flags.bits()).open(path)
 }
 
-/// Returns the content of a folder, which may be absent.
-fn entries(folder: &Path) -> Result<Vec<DirEntry>, SystemError> {
+/// Returns the content of a directory, which may be absent.
+fn entries(directory: &Path) -> Result<Vec<DirEntry>, SystemError> {
     // A node can replace its directory with a link. The files behind that link are not ours to delete.
-    if folder.is_symlink() {
+    if directory.is_symlink() {
         return Ok(Vec::new());
     }
-    let entries = if_there(fs::read_dir(folder)).and_then(|entries| entries.into_iter().flatten().collect());
-    entries.map_err(failed("read the directory", folder))
+    let entries = if_there(fs::read_dir(directory)).and_then(|entries| entries.into_iter().flatten().collect());
+    entries.map_err(failed("read the directory", directory))
 }
 
 fn if_there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
@@ -292,17 +292,17 @@ mod tests {
     use super::*;
 
     fn both() -> (tempfile::TempDir, [NodeFiles; 2]) {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("log"), b"abcdef").unwrap();
-        fs::create_dir(folder.path().join("other")).unwrap();
-        fs::write(folder.path().join("other/file"), b"x").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("log"), b"abcdef").unwrap();
+        fs::create_dir(directory.path().join("other")).unwrap();
+        fs::write(directory.path().join("other/file"), b"x").unwrap();
         let memory = MemoryFolder::default();
         memory.with(|files| {
             files.insert("log".to_owned(), b"abcdef".to_vec());
             files.insert("other".to_owned(), b"x".to_vec());
         });
-        let files = [NodeFiles::Folder(folder.path().to_path_buf()), NodeFiles::Memory(memory)];
-        (folder, files)
+        let files = [NodeFiles::Folder(directory.path().to_path_buf()), NodeFiles::Memory(memory)];
+        (directory, files)
     }
 
     #[test]
@@ -323,8 +323,8 @@ mod tests {
             files.remove_others(|name| name == "vote").unwrap();
             assert_eq!((files.length("other").unwrap(), files.length("vote").unwrap()), (None, Some(3)));
             match &files {
-                NodeFiles::Folder(folder) => assert_eq!(fs::read(folder.join("vote")).unwrap(), b"`bc"),
-                NodeFiles::Memory(folder) => folder.with(|files| assert_eq!(files["vote"], b"`bc")),
+                NodeFiles::Folder(directory) => assert_eq!(fs::read(directory.join("vote")).unwrap(), b"`bc"),
+                NodeFiles::Memory(directory) => directory.with(|files| assert_eq!(files["vote"], b"`bc")),
             }
         }
     }

@@ -118,8 +118,8 @@ impl NodeDisk {
 
     /// Hashes the files, if they are in memory, and how much of each is synced.
     pub fn hash_contents(&self, hasher: &mut impl Hasher) {
-        if let NodeFiles::Memory(folder) = &self.files {
-            folder.with(|files| files.hash(hasher));
+        if let NodeFiles::Memory(directory) = &self.files {
+            directory.with(|files| files.hash(hasher));
         }
         for length in self.lengths.values() {
             length.synced().hash(hasher);
@@ -297,7 +297,7 @@ impl NodeDisk {
         Ok(())
     }
 
-    /// Describes the data in the folder that was never reported.
+    /// Describes the data in the directory that was never reported.
     fn unreported_writes(&self) -> Result<Vec<UnreportedWrite>, SystemError> {
         let mut unreported = Vec::new();
         for name in self.files.names()? {
@@ -339,8 +339,8 @@ impl NodeDisk {
     }
 }
 
-/// Returns the error of a failed rename. If there is a folder in place of a file, or the node's own folder is missing,
-/// the node has caused that, and not this machine.
+/// Returns the error of a failed rename. If there is a directory in place of a file, or the node's own directory is
+/// missing, the node has caused that, and not this machine.
 fn rename_error(file: &FileName, to: &FileName, error: SystemError) -> DiskError {
     use std::io::ErrorKind::{DirectoryNotEmpty, IsADirectory, NotADirectory, NotFound};
     match error.source.kind() {

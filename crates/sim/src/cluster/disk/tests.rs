@@ -15,7 +15,7 @@ const LINE: usize = 7;
 /// A disk in memory, and a node that writes its files and reports the changes.
 struct Bench {
     disk: NodeDisk,
-    folder: MemoryFolder,
+    directory: MemoryFolder,
 }
 
 fn name(text: &str) -> FileName {
@@ -24,8 +24,8 @@ fn name(text: &str) -> FileName {
 
 impl Bench {
     fn new() -> Self {
-        let folder = MemoryFolder::default();
-        Self { disk: NodeDisk::new(NodeFiles::Memory(folder.clone())).unwrap(), folder }
+        let directory = MemoryFolder::default();
+        Self { disk: NodeDisk::new(NodeFiles::Memory(directory.clone())).unwrap(), directory }
     }
 
     /// Appends bytes to a file, and reports that.
@@ -37,7 +37,7 @@ impl Bench {
 
     /// Appends bytes to a file without reporting it. Returns the length of the file.
     fn write(&mut self, file: &str, bytes: usize) -> u64 {
-        self.folder.with(|files| {
+        self.directory.with(|files| {
             let content = files.entry(file.to_owned()).or_default();
             content.resize(content.len() + bytes, 7);
             content.len() as u64
@@ -50,7 +50,7 @@ impl Bench {
     }
 
     fn truncate(&mut self, file: &str, length: u64) -> &mut Self {
-        self.folder.with(|files| files.get_mut(file).unwrap().truncate(usize::try_from(length).unwrap()));
+        self.directory.with(|files| files.get_mut(file).unwrap().truncate(usize::try_from(length).unwrap()));
         self.disk.apply(&DiskOutput::Truncate { file: name(file), length }).unwrap();
         self
     }
@@ -60,7 +60,7 @@ impl Bench {
         self
     }
 
-    /// Sets a fault, and returns the warnings about faults without effect: those that it replaces or lifts, or itself.
+    /// Sets a fault, and returns the warnings about faults without effect: those that it replaces or clears, or itself.
     fn unused_after(&mut self, fault: DiskFault) -> Vec<String> {
         self.disk.set_fault(fault, 9).unwrap().into_iter().map(|unused| unused.warning.frozen()).collect()
     }
@@ -82,7 +82,7 @@ impl Bench {
     }
 
     fn lengths(&self) -> Vec<(String, u64)> {
-        self.folder.with(|files| files.iter().map(|(file, bytes)| (file.clone(), bytes.len() as u64)).collect())
+        self.directory.with(|files| files.iter().map(|(file, bytes)| (file.clone(), bytes.len() as u64)).collect())
     }
 
     fn claim(&mut self, output: &DiskOutput) -> String {
@@ -240,7 +240,7 @@ fn a_torn_end_may_be_cut_off_by_a_node_that_then_ends_by_itself() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Torn).append("log", 10).sync("log").append("log", 8);
     assert_eq!(bench.left_by(Death::Crashed).0, log(14));
-    bench.folder.with(|files| files.get_mut("log").unwrap().truncate(10));
+    bench.directory.with(|files| files.get_mut("log").unwrap().truncate(10));
     assert_eq!(bench.left_by(Death::Refused), (log(10), no_losses()));
 }
 
@@ -248,9 +248,9 @@ fn a_torn_end_may_be_cut_off_by_a_node_that_then_ends_by_itself() {
 fn a_flip_changes_one_bit_of_the_log_and_a_second_one_changes_it_back() {
     let mut bench = Bench::new();
     bench.append("log", 3).set_fault(DiskFault::Flip { offset: 1 });
-    bench.folder.with(|files| assert_eq!(files["log"], [7, 6, 7]));
+    bench.directory.with(|files| assert_eq!(files["log"], [7, 6, 7]));
     bench.set_fault(DiskFault::Flip { offset: 1 });
-    bench.folder.with(|files| assert_eq!(files["log"], [7, 7, 7]));
+    bench.directory.with(|files| assert_eq!(files["log"], [7, 7, 7]));
     assert_eq!(
         bench.unused_after(DiskFault::Flip { offset: 3 }),
         ["`flip` did nothing: the file `log` has no byte there"]
@@ -334,7 +334,7 @@ impl Bench {
 fn a_disk_begins_empty() {
     let mut bench = Bench::new();
     bench.write("log", 1);
-    assert!(NodeDisk::new(NodeFiles::Memory(bench.folder.clone())).is_err());
+    assert!(NodeDisk::new(NodeFiles::Memory(bench.directory.clone())).is_err());
 }
 
 // Faults without effect, and faults that make a node exit.

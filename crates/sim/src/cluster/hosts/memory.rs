@@ -31,9 +31,9 @@ impl Spawner for InMemory {
         let NodeStart { name, program, files, lines, .. } = node;
         let program = in_memory_program(name.is_server(), program)?;
         let storage = match (name.is_server(), files) {
-            (true, NodeFiles::Memory(folder)) => {
+            (true, NodeFiles::Memory(directory)) => {
                 let place = FileName::log().to_string();
-                let medium = Box::new(folder.file(&place));
+                let medium = Box::new(directory.file(&place));
                 Some(Storage { medium, cluster: DEFAULT_CLUSTER.to_owned(), place })
             }
             (true, NodeFiles::Folder(_)) | (false, _) => None,

@@ -64,7 +64,7 @@ pub trait Host {
     /// The node broke the protocol, or died.
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError>;
 
-    /// Returns the host with which the node goes on after its first step, if that is another one: a program may turn
+    /// Returns the host with which the node continues after its first step, if that is another one: a program may turn
     /// out to run in another way than it was started.
     fn successor(&mut self) -> Option<Box<dyn Host>> {
         None
@@ -205,7 +205,7 @@ pub trait Spawner {
         Ok(())
     }
 
-    /// Replaces the placeholders in a text of the user's, such as `{name}`, by those of a server.
+    /// Replaces the placeholders in a user text, such as `{name}`, by those of a server.
     fn fill_in(&self, word: &str, server: NodeName) -> String {
         fill_in(word, server)
     }

@@ -18,8 +18,8 @@ pub struct Servers<'a> {
     pub address_of: fn(NodeName) -> Ipv4Addr,
 }
 
-/// Does the same as [`fill_in_with_sums`] for a server with a network of its own. It also replaces `{address}` by the server's
-/// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
+/// Does the same as [`fill_in_with_sums`] for a server with a network of its own. It also replaces `{address}` by the
+/// server's address, `{data}` by its directory, and `{servers:PATTERN}` by a list of all servers.
 pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
     let word = fill_in_servers(&fill_in_with_sums(word, server), servers);
     fill_in_places(

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use splitbrain_core::base::SystemError;
 
-/// How long the first wait lasts before it is told.
+/// How long the first wait lasts before it is reported.
 const FIRST_NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The interval at which waits are looked at.
 const TICK: Duration = Duration::from_millis(250);
@@ -55,7 +55,7 @@ impl Waits {
         thread.map(drop).map_err(SystemError::while_trying(|| "start the thread that reports long waits".to_owned()))
     }
 
-    /// Begins a wait. `awaited` returns the words behind "waiting for", with the limit.
+    /// Begins a wait. `awaited` returns the words after "waiting for", with the limit.
     pub fn begin(&self, awaited: impl FnOnce() -> String) -> OngoingWait {
         OngoingWait(self.notices().map(|mut notices| (self.clone(), notices.begin(awaited()))))
     }
@@ -67,7 +67,7 @@ impl Waits {
         }
     }
 
-    /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was told.
+    /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was reported.
     pub fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
         let notices = self.notices().filter(|notices| waited >= notices.notice_delay);
         notices.map(|mut notices| notices.tell(&awaited())).is_some()

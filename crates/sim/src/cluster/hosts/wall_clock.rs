@@ -1,4 +1,4 @@
-//! The time of a run that goes by the wall clock.
+//! The time of a run that uses real time.
 
 use std::time::{Duration, Instant};
 

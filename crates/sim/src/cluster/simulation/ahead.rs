@@ -1,9 +1,9 @@
-//! Gives nodes their next inputs early, before the events are carried out. Then several nodes work at the same time,
-//! and each reads several lines at once. The outputs are still carried out in the order of the event queue, so the
+//! Gives nodes their next inputs early, before the events are executed. Then several nodes work at the same time,
+//! and each reads several lines at once. The outputs are still executed in the order of the event queue, so the
 //! trace does not change.
 //!
 //! A node may get its next inputs early only if it is certain that no other input comes before them:
-//! - By the wall clock, that is true of all events that are due, because they are carried out before the next command.
+//! - In real time, that is true of all events that are due, because they are executed before the next command.
 //! - In virtual time, it is true of messages to servers while the script waits for time to pass or for a result.
 //! - A client gets only one message early in virtual time, because the message may end its operation, and then it gets
 //!   the next operation first. It gets none while a node is dead or may die, because it is told of a server's death
@@ -22,9 +22,9 @@ use crate::cluster::simulation::state::SimulatedCluster;
 
 /// The most events that are examined in virtual time. It is small, because they are examined again at each event.
 const LOOK_AHEAD: usize = 32;
-/// The most events that are examined by the wall clock. They are then carried out together, which takes some
+/// The most events that are examined in real time. They are then executed together, which takes some
 /// milliseconds.
-const LOOK_AHEAD_BY_WALL_CLOCK: usize = 512;
+const LOOK_AHEAD_IN_REAL_TIME: usize = 512;
 
 /// The inputs of one node among the examined events.
 #[derive(Clone, Copy, Default)]
@@ -37,13 +37,13 @@ struct InputsSeen {
 
 impl SimulatedCluster {
     /// Allows or forbids that nodes get inputs early, and returns whether it was allowed before. While it is allowed,
-    /// the caller must carry out all events of an instant before it gives a server any other input.
+    /// the caller must execute all events of an instant before it gives a server any other input.
     pub fn let_nodes_work_ahead(&mut self, may_work_ahead: bool) -> bool {
         let may_work_ahead = may_work_ahead && self.spawner.runs_nodes_in_parallel();
         std::mem::replace(&mut self.ahead.is_allowed, may_work_ahead)
     }
 
-    /// Gives nodes their inputs from `next`, which is carried out now, and from the events after it that are due.
+    /// Gives nodes their inputs from `next`, which is executed now, and from the events after it that are due.
     /// Returns the position of the last event whose input a node has.
     pub(super) fn give_ahead(&mut self, next_key: EventKey, next: &QueuedEvent) -> Option<EventKey> {
         let goes_by_wall_clock = self.wall_clock.is_some();
@@ -67,7 +67,7 @@ impl SimulatedCluster {
         let mut may_hear_of_death = None;
         let mut seen: BTreeMap<NodeName, InputsSeen> = BTreeMap::new();
         let events = std::iter::once((next_key, next)).chain(self.queue.events_until(self.now));
-        for (key, event) in events.take(if goes_by_wall_clock { LOOK_AHEAD_BY_WALL_CLOCK } else { LOOK_AHEAD }) {
+        for (key, event) in events.take(if goes_by_wall_clock { LOOK_AHEAD_IN_REAL_TIME } else { LOOK_AHEAD }) {
             // Reset below when a node gets an input, so that only events after the last such input are skipped.
             self.ahead.events_to_skip += usize::from(goes_by_wall_clock && key != next_key);
             let name = event.node();
@@ -88,8 +88,8 @@ impl SimulatedCluster {
             let Some(input) = self.certain_input(event) else { continue };
             let Some(node) = self.nodes.get_mut(name).filter(|node| node.runs()) else { continue };
             if inputs.given >= node.inputs_ahead {
-                // If the node crashes in the step of one input, it must not have the next. Programs that run by the
-                // wall clock cannot take inputs early, and do not see the node's clock, which is read below.
+                // If the node crashes in the step of one input, it must not have the next. Programs that run in real
+                // time cannot take inputs early, and do not see the node's clock, which is read below.
                 if inputs.given > 0 && node.pending_crash.is_some() || !node.capabilities().virtual_time {
                     continue;
                 }

@@ -1,4 +1,4 @@
-//! Watches programs of the user's for common mistakes that no check would name: exceptions in threads, answers that
+//! Watches user programs for common errors that no check would name: exceptions in threads, answers that
 //! match no request, output that is never flushed, wrong senders, spin loops, and storms of messages.
 //!
 //! Only a wrong sender ends the run. All else is a hint: no event, and so in no trace or hash unless a finding quotes it.
@@ -29,7 +29,7 @@ const STORM_MESSAGES: u64 = 2_000;
 const STORM_PER_REQUEST: u64 = 50;
 const STORM_WINDOW: Span = Span::seconds(1);
 
-/// What the servers that run a program of the user's have done so far.
+/// What the servers that run a user program have done so far.
 #[derive(Default)]
 pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
@@ -110,7 +110,7 @@ impl Conduct {
         self.spin_loops.iter().map(|(found, node)| (found, *node))
     }
 
-    /// Begins to watch a server, or goes on after its restart.
+    /// Begins to watch a server, or continues after its restart.
     pub(super) fn watch(&mut self, server: NodeName) {
         self.programs.entry(server).or_default();
     }
@@ -196,12 +196,12 @@ impl Conduct {
         }
         let Some(request) = unanswered.get(last_id) else { return };
         let quoted = |json: &Json| Quoted::new(json.to_string().as_bytes());
-        let mistake = match body.get("in_reply_to") {
+        let defect = match body.get("in_reply_to") {
             Some(id) => format!("with `in_reply_to` {}", quoted(id)),
             None => "without `in_reply_to`".to_owned(),
         };
         let text = format!(
-            "{server} responded to `{request}` from {caller} {mistake}; `in_reply_to` must be the request's `msg_id`, \
+            "{server} responded to `{request}` from {caller} {defect}; `in_reply_to` must be the request's `msg_id`, \
              {last_id}"
         );
         *suspect = Some((text, quoted(body)));

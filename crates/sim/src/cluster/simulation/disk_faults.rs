@@ -12,8 +12,8 @@ use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
-    /// Puts a fault of a node's disk in force, or lifts all. Returns the warnings about replaced and lifted faults that
-    /// had no effect.
+    /// Puts a fault of a node's disk in force, or clears all. Returns the warnings about replaced and cleared faults
+    /// that had no effect.
     ///
     /// # Errors
     /// If the files cannot be changed, or the node broke the protocol or died.
@@ -83,7 +83,7 @@ impl SimulatedCluster {
         self.unreported_gaps.push(Gap::warning(GapKind::DiskModelLimit, message));
     }
 
-    /// Returns whether a fault of this server's disk is in force that can be lifted.
+    /// Returns whether a fault of this server's disk is in force that can be cleared.
     #[must_use]
     pub fn has_disk_fault(&self, name: NodeName) -> bool {
         self.nodes.get(name).is_some_and(|node| node.disk.has_fault())

@@ -45,7 +45,7 @@ impl SimulatedCluster {
     }
 
     /// Returns a summary of a server's store or chain, or `None` if the server has none to offer. Then the caller has
-    /// to read the whole part. Programs of the user's are not asked.
+    /// to read the whole part. User programs are not asked.
     ///
     /// # Errors
     /// If the node broke the protocol, or died.

@@ -121,8 +121,8 @@ impl SimulatedCluster {
         self.program_of(name)?.spec_of(name)
     }
 
-    /// Starts a node, for the first time or again. A node that has outlived its program begins anew. The node may be dead
-    /// when this returns, because a fault may end it in its first step.
+    /// Starts a node, for the first time or again. A node that has outlived its program starts over. The node may be
+    /// dead when this returns, because a fault may end it in its first step.
     ///
     /// # Errors
     /// If the node cannot be started, or breaks the protocol in its answer to `init`.
@@ -219,7 +219,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Replaces the placeholders in a text of the user's by those of a server: `{name}`, and for servers with a network
+    /// Replaces the placeholders in a user text by those of a server: `{name}`, and for servers with a network
     /// of their own also `{address}` and others.
     #[must_use]
     pub fn fill_in(&self, word: &str, server: NodeName) -> String {
@@ -262,8 +262,8 @@ impl SimulatedCluster {
         }
     }
 
-    /// Returns the result of a command that has run at a node. What it has left in the background goes on, and writes to the
-    /// log of the node.
+    /// Returns the result of a command that has run at a node. What it has left in the background continues, and writes
+    /// to the log of the node.
     ///
     /// # Errors
     /// If the output cannot be read.
@@ -306,7 +306,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Returns whether the run goes by the wall clock, because a program cannot run in virtual time, or the user wants
+    /// Returns whether the run uses real time, because a program cannot run in virtual time, or the user wants
     /// it.
     #[must_use]
     pub fn goes_by_wall_clock(&self) -> bool {
@@ -453,7 +453,7 @@ impl SimulatedCluster {
     /// Ends the trace and all nodes.
     ///
     /// # Errors
-    /// If a program of the user's had died unnoticed, put out an unexpected line, or had to be killed.
+    /// If a user program had died unnoticed, written an unexpected line, or had to be killed.
     pub fn shut_down(&mut self) -> Result<(), RunError> {
         self.measure_leader();
         let counts = self.message_counts_without_heartbeats();

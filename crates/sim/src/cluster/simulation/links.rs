@@ -1,4 +1,4 @@
-//! Sets and lifts the faults of links, and handles the messages that are in flight or held at that moment.
+//! Sets and clears the faults of links, and handles the messages that are in flight or held at that moment.
 //!
 //! The [switch](crate::network::Switch) decides about all messages that are sent later.
 
@@ -82,7 +82,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Puts a fault of links in force or lifts it, each in one direction. Returns the number of links on which that
+    /// Puts a fault of links in force or clears it, each in one direction. Returns the number of links on which that
     /// changes anything.
     ///
     /// # Errors
@@ -122,7 +122,7 @@ impl SimulatedCluster {
     /// If an observer fails.
     pub fn release(&mut self, link: LinkEnds, kind: Option<&str>) -> Result<bool, RunError> {
         let was_held = self.switch.release(link, kind);
-        // The link as a whole may still be held, by a command without a type. Then nothing goes on yet.
+        // The link as a whole may still be held, by a command without a type. Then nothing continues yet.
         if self.switch.is_held(link) {
             return Ok(was_held);
         }
@@ -133,7 +133,7 @@ impl SimulatedCluster {
         Ok(was_held || waited)
     }
 
-    /// Lifts every fault of every link except delays and rates, and releases all held messages.
+    /// Clears every fault of every link except delays and rates, and releases all held messages.
     ///
     /// # Errors
     /// If an observer fails.

@@ -95,7 +95,7 @@ impl SimulatedCluster {
         self.note_packet(message, PacketFate::Sent((from, to)))
     }
 
-    /// Passes a message to the switch, and carries out its decision: the message is lost, held, or queued to arrive.
+    /// Passes a message to the switch, and executes its decision: the message is lost, held, or queued to arrive.
     pub(super) fn transmit(&mut self, mut message: MessageDue, send_kind: SendKind) -> Result<(), RunError> {
         let MessageDue { from, to, ref payload, .. } = message;
         let packet_length = message.ip_packet().map(<[u8]>::len);

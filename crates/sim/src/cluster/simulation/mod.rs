@@ -16,11 +16,11 @@
 //!   itself.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
-//! - `conduct.rs` watches programs of the user's for common mistakes.
+//! - `conduct.rs` watches user programs for common errors.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
-//! - `wall_clock_run.rs` has the clock of a run by the wall clock, and reads its programs. `wall_programs.rs` carries
-//!   out their outputs.
+//! - `wall_clock_run.rs` has the clock of a real-time run, and reads its programs. `wall_programs.rs` executes
+//!   their outputs.
 //!
 //! Invariants:
 //! 1. For messages between nodes, sent + duplicated = delivered + lost + held + in flight. Messages that wait for a

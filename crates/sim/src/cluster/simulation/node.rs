@@ -33,7 +33,7 @@ pub(super) struct SimulatedNode {
     pub runtime: Runtime,
     /// The number of steps that this incarnation has taken.
     pub steps: u64,
-    /// The number of inputs that the node has early: those of steps that were not carried out yet. See `ahead.rs`.
+    /// The number of inputs that the node has early: those of steps that were not executed yet. See `ahead.rs`.
     pub inputs_ahead: u64,
     /// The positions in the event queue of all timers that are set, by the ids of the timers.
     pub timers: BTreeMap<Cow<'static, str>, EventKey>,

@@ -20,7 +20,7 @@ impl SimulatedCluster {
         self.nodes.get(name)?.timers.values().map(|key| key.at() - self.now).min()
     }
 
-    /// Hashes what a node has beside its machine: its incarnation, the time on its clock, its timers, and its files in
+    /// Hashes what a node has besides its machine: its incarnation, the time on its clock, its timers, and its files in
     /// memory with their synced lengths. Faults that are in force are left out.
     pub fn hash_surroundings(&self, name: NodeName, hasher: &mut impl Hasher) {
         let Some(node) = self.nodes.get(name) else { return };

@@ -14,8 +14,8 @@ use crate::cluster::queue::DeferredControl;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 
-/// How late a client may report a result by the wall clock. It shares the machine with other nodes and other programs.
-const LATENESS_BY_WALL_CLOCK: Span = Span::milliseconds(30_000);
+/// How late a client may report a result in real time. It shares the machine with other nodes and other programs.
+const LATENESS_IN_REAL_TIME: Span = Span::milliseconds(30_000);
 
 /// Identifies an operation of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -184,8 +184,8 @@ impl SimulatedCluster {
     pub fn operation_deadline(&self, id: OperationId) -> Time {
         let client = self.nodes.get(id.client).expect("only nodes that were started carry out operations");
         // A client that keeps the limit may report a timeout exactly at the deadline, so it counts as late only after
-        // that. By the wall clock, many other events may be due before the client gets its turn.
-        let slack = if self.wall_clock.is_some() { LATENESS_BY_WALL_CLOCK } else { limits::DEFAULT_DELAY };
+        // that. In real time, many other events may be due before the client gets its turn.
+        let slack = if self.wall_clock.is_some() { LATENESS_IN_REAL_TIME } else { limits::DEFAULT_DELAY };
         client.clock.when(id.deadline) + slack
     }
 

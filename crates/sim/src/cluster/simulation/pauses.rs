@@ -34,7 +34,7 @@ impl SimulatedCluster {
     pub fn pause(&mut self, name: NodeName, line: usize) -> Result<(), RunError> {
         let node = self.node(name);
         assert!(node.runs(), "{name} does not run");
-        // A program that runs by the wall clock may work without an input, so a pause always has an effect on it.
+        // A program that runs in real time may work without an input, so a pause always has an effect on it.
         let has_effect = !node.capabilities().virtual_time;
         if has_effect && let Some(process) = node.process() {
             process.pause();
@@ -83,7 +83,7 @@ impl SimulatedCluster {
         self.defer(name, QueuedEvent::Control(name, incarnation, control))
     }
 
-    /// Defers an event if it is an input of a paused node. Returns all other events, which are carried out now. They
+    /// Defers an event if it is an input of a paused node. Returns all other events, which are executed now. They
     /// include messages to a paused node that are lost, and events of its disk.
     pub(super) fn defer_if_paused(&mut self, event: QueuedEvent) -> Result<Option<QueuedEvent>, RunError> {
         let name = event.node();

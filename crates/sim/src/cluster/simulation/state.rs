@@ -28,7 +28,7 @@ use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
 use crate::network::{OpenConnections, OrphanedConnections, PortTable, Switch};
 
-/// How late events may be by the wall clock, so that operations that begin one after the other reach their clients
+/// How late events may be in real time, so that operations that begin one after the other reach their clients
 /// together.
 const BATCHING_WINDOW: Span = Span::milliseconds(1);
 
@@ -59,7 +59,7 @@ pub struct SimulatedCluster {
     pub(super) spawner: Box<dyn Spawner>,
     pub(super) trace: Trace,
     pub(super) interruption: Interruption,
-    /// The time of the last event. By the wall clock, [`SimulatedCluster::present`] may be later.
+    /// The time of the last event. In real time, [`SimulatedCluster::present`] may be later.
     pub(super) now: Time,
     /// `None` in virtual time. Set when a program starts that cannot run in virtual time.
     pub(super) wall_clock: Option<WallClockRun>,
@@ -136,10 +136,10 @@ pub(super) struct StepCounts {
 /// The state that decides whether nodes may get inputs early.
 #[derive(Debug, Default)]
 pub(super) struct AheadState {
-    /// Whether it is certain that all events that are due at an instant are carried out before a server gets any other
+    /// Whether it is certain that all events that are due at an instant are executed before a server gets any other
     /// input.
     pub is_allowed: bool,
-    /// By the wall clock, the number of the next events that were examined already and could not be given early.
+    /// In real time, the number of the next events that were examined already and could not be given early.
     pub events_to_skip: usize,
 }
 
@@ -207,7 +207,7 @@ impl SimulatedCluster {
         self.now
     }
 
-    /// Returns the current time. By the wall clock, that is later than [`SimulatedCluster::now`], because time has
+    /// Returns the current time. In real time, that is later than [`SimulatedCluster::now`], because time has
     /// passed since the last event.
     #[must_use]
     pub fn present(&self) -> Time {
@@ -244,7 +244,7 @@ impl SimulatedCluster {
         &self.interruption
     }
 
-    /// Returns what the programs of the user's have done that may explain a failure.
+    /// Returns what the user programs have done that may explain a failure.
     #[must_use]
     pub fn conduct(&self) -> &Conduct {
         &self.conduct
@@ -319,7 +319,7 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(SimulatedNode::is_alive)
     }
 
-    /// Returns the present life of a node, or `None` if the node is dead.
+    /// Returns the present incarnation of a node, or `None` if the node is dead.
     #[must_use]
     pub fn incarnation(&self, name: NodeName) -> Option<Incarnation> {
         self.nodes.get(name).filter(|node| node.is_alive()).map(|node| node.incarnation)

@@ -1,6 +1,6 @@
-//! The event loop. Most events are steps: a node gets an input, and its outputs are carried out.
+//! The event loop. Most events are steps: a node gets an input, and its outputs are executed.
 //!
-//! Outputs are carried out in their order. If the script makes the node crash at an output, the outputs after it never
+//! Outputs are executed in their order. If the script makes the node crash at an output, the outputs after it never
 //! happen. If the disk of the node is slow, messages and results that follow a sync wait until the sync has ended.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ impl SimulatedCluster {
         self.queue.next_time().is_some_and(|at| at <= until)
     }
 
-    /// Carries out the next event if it is due at `until` or before. Returns whether there was one.
+    /// Executes the next event if it is due at `until` or before. Returns whether there was one.
     ///
     /// # Errors
     /// If a node broke the protocol or died, or the run has reached a limit.
@@ -42,21 +42,21 @@ impl SimulatedCluster {
             return Ok(true);
         }
         let Some((key, event)) = self.queue.pop_due(until) else { return Ok(false) };
-        // By the wall clock, the event may be late.
+        // In real time, the event may be late.
         self.advance_time(self.present().max(key.at()))?;
         let last_given = self.give_ahead(key, &event);
-        self.carry_out(key, event)?;
+        self.execute_event(key, event)?;
         if self.wall_clock.is_some() {
-            // All events whose inputs nodes have early are carried out before this returns. Otherwise the next command
+            // All events whose inputs nodes have early are executed before this returns. Otherwise the next command
             // would find nodes that are ahead of the run.
             while let Some((key, event)) = last_given.and_then(|last| self.queue.pop_if(|key| key <= last)) {
-                self.carry_out(key, event)?;
+                self.execute_event(key, event)?;
             }
         }
         Ok(true)
     }
 
-    fn carry_out(&mut self, key: EventKey, event: QueuedEvent) -> Result<(), RunError> {
+    fn execute_event(&mut self, key: EventKey, event: QueuedEvent) -> Result<(), RunError> {
         // A timer that waited for a paused node was noted when it became due, before the pause ended.
         if let QueuedEvent::Timer(timer) = &event
             && !key.was_deferred()
@@ -77,7 +77,7 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Advances time to `to`. The caller has carried out all events that are due before.
+    /// Advances time to `to`. The caller has executed all events that are due before.
     ///
     /// # Errors
     /// If the run would exceed its limit of virtual time.
@@ -85,7 +85,7 @@ impl SimulatedCluster {
     /// # Panics
     /// If time would go back in virtual time.
     pub fn advance_time(&mut self, to: Time) -> Result<(), RunError> {
-        // By the wall clock, more time may have passed than the caller knows.
+        // In real time, more time may have passed than the caller knows.
         let to = if self.wall_clock.is_some() { to.max(self.now) } else { to };
         assert!(to >= self.now, "time goes back from {} to {to}", self.now);
         if to > Time(0) + limits::TIME_OF_A_RUN {
@@ -139,12 +139,12 @@ impl SimulatedCluster {
 
 /// Steps.
 impl SimulatedCluster {
-    /// Gives a node an input that is no message from a node, and carries out the outputs.
+    /// Gives a node an input that is no message from a node, and executes the outputs.
     pub(super) fn step(&mut self, name: NodeName, input: StepInput<'_>) -> Result<(), RunError> {
         self.step_at(name, None, input)
     }
 
-    /// Gives a node an input, and carries out the outputs. `received` is the number of the message, if the input is
+    /// Gives a node an input, and executes the outputs. `received` is the number of the message, if the input is
     /// one.
     pub(super) fn step_at(
         &mut self,
@@ -167,7 +167,7 @@ impl SimulatedCluster {
         node.steps += 1;
         log::debug!(target: SCRIPT, "{name} t={now} step {}", node.steps);
         node.inputs_ahead = node.inputs_ahead.saturating_sub(1);
-        // `show` counts as an effect of the clock's faults. A program that runs by the wall clock does not see this
+        // `show` counts as an effect of the clock's faults. A program that runs in real time does not see this
         // clock, so they have none.
         let header = if node.capabilities().virtual_time {
             node.clock.show(now, node.steps)
@@ -251,7 +251,7 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Shows the observers the state of the servers after a step, before the outputs are carried out.
+    /// Shows the observers the state of the servers after a step, before the outputs are executed.
     fn show_step(&mut self, server: NodeName, output: &StepOutput) {
         let is_write = |effect: &NodeOutput| matches!(effect, NodeOutput::Disk(DiskOutput::Append { .. }));
         let writes = output.effects.iter().any(is_write);
@@ -284,7 +284,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Records a step, and carries out its outputs up to the crash that happens within them, if there is one.
+    /// Records a step, and executes its outputs up to the crash that happens within them, if there is one.
     fn apply_step(
         &mut self,
         name: NodeName,
@@ -366,7 +366,7 @@ impl SimulatedCluster {
         StepMessages { received, first_sent, leave_at, form: StepForm::Whole }
     }
 
-    /// Carries out the next effect that waits for a slow disk, which is ready for it now. Does nothing if the
+    /// Executes the next effect that waits for a slow disk, which is ready for it now. Does nothing if the
     /// incarnation has ended.
     pub(super) fn finish_delayed_effect(&mut self, name: NodeName, incarnation: Incarnation) -> Result<(), RunError> {
         if !self.is_incarnation_alive(name, incarnation) {
@@ -391,7 +391,7 @@ impl SimulatedCluster {
         if crash.is_some() { self.die(name, Death::CrashedWaiting) } else { Ok(()) }
     }
 
-    /// Carries out one output. `message` is its number, if it is a message. `line` quotes the output for the error
+    /// Executes one output. `message` is its number, if it is a message. `line` quotes the output for the error
     /// message, if the output is not allowed.
     pub(super) fn apply_effect(
         &mut self,
@@ -402,7 +402,7 @@ impl SimulatedCluster {
     ) -> Result<(), RunError> {
         match effect {
             // Messages to members that were never started are allowed, and lost. So are packets to any address. Any
-            // other name is a mistake of the node.
+            // other name is an error of the node.
             NodeOutput::Send { to, .. } | NodeOutput::SendEarly { to, .. }
                 if !self.nodes.contains_key(to)
                     && !self.members.contains(&to)

@@ -1,4 +1,4 @@
-//! The state of a run by the wall clock: its clock, and the programs that send messages whenever they want to.
+//! The state of a real-time run: its clock, and the programs that send messages whenever they want to.
 //!
 //! A program is read when its pipe or its network device is ready. Ready programs take turns.
 
@@ -10,14 +10,14 @@ use crate::cluster::hosts::{ProgramOutput, WallClock};
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::simulation::node::SimulatedNode;
 
-/// The most outputs that are read before all programs are looked at again. Without this limit, a program that puts out
+/// The most outputs that are read before all programs are looked at again. Without this limit, a program that writes
 /// lines without end would keep the others from being read.
 const READS_PER_SCAN: usize = 100;
 
-/// The clock of a run that goes by the wall clock, and the programs to read next.
+/// The clock of a real-time run, and the programs to read next.
 pub(super) struct WallClockRun {
     clock: WallClock,
-    /// The programs that may have put something out, in the order in which they are read. Each is read once, and then
+    /// The programs that may have written something, in the order in which they are read. Each is read once, and then
     /// waits for its next turn.
     readable_programs: VecDeque<NodeName>,
     /// How many outputs were read since all programs were last looked at.
@@ -29,7 +29,7 @@ pub(super) struct WallClockRun {
 }
 
 impl WallClockRun {
-    /// Lets the time of a run go on from `now` by the wall clock.
+    /// Lets the time of a run continue from `now` in real time.
     pub fn from(now: Time) -> Self {
         Self {
             clock: WallClock::from(now),
@@ -94,7 +94,7 @@ impl WallClockRun {
         None
     }
 
-    /// Waits until a program has put something out, or can take input that waits for it, but not longer than until
+    /// Waits until a program has written something, or can take input that waits for it, but not longer than until
     /// `until`. Returns whether that time was reached.
     pub fn wait(&mut self, nodes: &mut NodeMap<SimulatedNode>, until: Time) -> bool {
         let wake = until.min(self.next_probe);

@@ -1,4 +1,4 @@
-//! The events of a run that goes by the wall clock: the outputs of programs, between the events of the queue.
+//! The events of a real-time run: the outputs of programs, between the events of the queue.
 
 use splitbrain_core::base::Time;
 use splitbrain_core::machine::{Packet, Payload};
@@ -12,11 +12,12 @@ use crate::cluster::simulation::state::SimulatedCluster;
 use crate::network::LinkEnds;
 
 impl SimulatedCluster {
-    /// Waits for an output of a program that runs by the wall clock, and carries it out. Meanwhile it probes whether
-    /// started programs are ready. Returns false if there was no output until the next event of the queue is due, or until `until`. In virtual time there is none.
+    /// Waits for an output of a program that runs in real time, and executes it. Meanwhile it probes whether started
+    /// programs are ready. Returns false if there was no output until the next event of the queue is due, or until
+    /// `until`. In virtual time there is none.
     pub(super) fn run_programs(&mut self, until: Time) -> Result<bool, RunError> {
         let until = self.queue.next_time().map_or(until, |due| due.min(until));
-        // Events that are due already come first. Otherwise programs that put out lines without end would keep a
+        // Events that are due already come first. Otherwise programs that write lines without end would keep a
         // command from ending.
         while until > self.now {
             let Some(run) = &mut self.wall_clock else { return Ok(false) };

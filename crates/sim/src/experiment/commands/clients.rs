@@ -46,7 +46,7 @@ impl Command for JoinClient {
         if !experiment.cluster.runs_program(client) {
             experiment.start(client)?;
         }
-        // The cut is lifted even if the server is dead, so that the link is open when the server restarts.
+        // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
         let was_cut = experiment.cluster.switch().mend_both_ways(client, server);
         if !experiment.cluster.is_alive(server) {
             return join_dead_server(experiment, client, server);

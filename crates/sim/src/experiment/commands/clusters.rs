@@ -8,7 +8,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::RunError;
-use crate::experiment::beginnings::await_beginnings;
+use crate::experiment::beginnings::await_startup;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::execution::await_consoles;
@@ -97,7 +97,7 @@ impl Command for Cluster {
         }
         // Clients start after the servers have answered `init`: the answer may contain the consistency model, which
         // decides how clients use servers.
-        await_beginnings(experiment, self.time)?;
+        await_startup(experiment, self.time)?;
         for (client, &server) in clients.into_iter().zip(servers.iter().cycle()) {
             experiment.start(client)?;
             experiment.join(client, server)?;
@@ -153,7 +153,7 @@ impl Command for StartNodes {
             experiment.start(server)?;
             await_consoles(experiment)?;
         }
-        await_beginnings(experiment, None)
+        await_startup(experiment, None)
     }
 
     fn prepare(&self, settings: &mut Settings) {

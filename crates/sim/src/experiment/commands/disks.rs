@@ -1,4 +1,4 @@
-//! `disk`: gives a server's disk a fault, or lifts its faults.
+//! `disk`: gives a server's disk a fault, or clears its faults.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{DiskAccess, DiskFault};

@@ -22,7 +22,7 @@ use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, che
 use crate::experiment::commands::operations::{
     await_answer, await_answer_until, misquoted_word, submit, value_in_words,
 };
-use crate::experiment::commands::programs::{SHORTEN_OUTPUT, ask_who_leads, run_at};
+use crate::experiment::commands::programs::{SHORTEN_OUTPUT, detect_leader, run_at};
 use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
@@ -283,14 +283,14 @@ fn await_claim(
     let mut before = visible_state(experiment);
     let mut holds = claim_holds(experiment, claim, servers)?;
     let deadline = deadline.unwrap_or(experiment.cluster.now());
-    // Servers that talk TCP or UDP do not report who leads. The master must run the command of `role` again and again.
+    // Servers that use TCP or UDP do not report who leads. The master must run the command of `role` again and again.
     while claim.is_about_leaders()
         && experiment.settings.leader_command.is_some()
         && holds != Some(wanted)
         && experiment.cluster.now() < deadline
     {
         wait(experiment, limits::EXPECTED_GET_AGAIN)?;
-        ask_who_leads(experiment)?;
+        detect_leader(experiment)?;
         holds = claim_holds(experiment, claim, servers)?;
     }
     while holds != Some(wanted) && experiment.cluster.now() < deadline {

@@ -9,7 +9,7 @@ use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::links::change_links;
 use crate::experiment::state::Experiment;
 
-/// Sets a fault for the messages that a command names, or lifts it. Warns if their links were already in the state
+/// Sets a fault for the messages that a command names, or clears it. Warns if their links were already in the state
 /// `unchanged`.
 pub(super) fn set_fault(
     experiment: &mut Experiment,

@@ -45,7 +45,7 @@ arguments! {
 /// The action of the command `network`.
 #[derive(Clone, Copy, Debug)]
 pub enum NetworkAction {
-    /// Lifts every fault of links, including delays and rates.
+    /// Clears every fault of links, including delays and rates.
     Reset,
 }
 
@@ -142,7 +142,7 @@ fn in_words(FaultRule { fault, filter }: &FaultRule) -> String {
     }
 }
 
-/// Returns the last argument of the command that sets a fault, with a blank before it.
+/// Returns the last argument of the command that sets a fault, with a space before it.
 fn setting_of(fault: LinkFault) -> String {
     let percent = |Chance { millionths }: Chance| format!(" {}", Percent::text(millionths));
     match fault {

@@ -229,7 +229,7 @@ pub fn await_next(experiment: &mut Experiment, ticket: OperationTicket) -> Resul
 }
 
 /// Prints the value of a `get`, and at a console the result of every operation. Other results go to the transcript
-/// only, behind `prefix`.
+/// only, after `prefix`.
 pub fn report_answer(
     experiment: &mut Experiment,
     command: &OperationCommand,
@@ -260,7 +260,7 @@ pub fn report_answer(
     }
 }
 
-/// Returns what `get` prints behind `KEY:`: the value, or an error such as `ERR_KEY`.
+/// Returns what `get` prints after `KEY:`: the value, or an error such as `ERR_KEY`.
 pub fn value_in_words(completion: &Completion) -> String {
     match completion {
         Completion::Ok(InvokeOk { value: Some(value), .. }) => value.to_string(),

@@ -111,7 +111,7 @@ pub fn report_failure(
     started: &StartedCommands,
     ended: &EndedCommand,
 ) -> Result<(), RunError> {
-    // The command is judged at its end, which may be long after the line that has started it.
+    // The command is checked at its end, which may be long after the line that has started it.
     experiment.reports.judgments += u64::from(!started.is_load);
     let (command, output) = (quoted(&started.command), ended.output.clone());
     let failure = match ended.end {
@@ -211,7 +211,7 @@ impl Command for FindLeader {
 
 /// Finds out which servers lead, by the command that `role` has set: runs it at every server that is alive and not
 /// paused. Does nothing if the script has no `role` command.
-pub fn ask_who_leads(experiment: &mut Experiment) -> Result<(), RunError> {
+pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(command) = experiment.settings.leader_command.clone() else { return Ok(()) };
     for server in experiment.servers() {
         if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
@@ -285,7 +285,7 @@ fn start_at(
 /// Lets time pass until a command at a node has ended, or was ended because it took too long. Returns its result.
 pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<EndedCommand, RunError> {
     /// The interval at which the master checks whether the command has ended.
-    const LOOK_AGAIN: Span = Span::milliseconds(1);
+    const POLL_INTERVAL: Span = Span::milliseconds(1);
     loop {
         experiment.node_commands.update(&mut experiment.cluster)?;
         if let Some(ended) = experiment.node_commands.take(ticket) {
@@ -293,7 +293,7 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
         }
         let now = experiment.cluster.present();
         let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
-        let next = deadline.min(now + LOOK_AGAIN);
+        let next = deadline.min(now + POLL_INTERVAL);
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
         while advance(experiment, next)? {}
         experiment.cluster.advance_time(next)?;

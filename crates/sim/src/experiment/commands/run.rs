@@ -390,7 +390,7 @@ const MAX_USER_NAME_BYTES: usize = 32;
 fn is_user_name(name: &str) -> bool {
     name.len() <= MAX_USER_NAME_BYTES
         && name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
-        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || ['_', '-'].contains(&letter))
+        && name.chars().all(|character| character.is_ascii_alphanumeric() || ['_', '-'].contains(&character))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
-use crate::experiment::beginnings::await_signs;
+use crate::experiment::beginnings::await_readiness;
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
@@ -57,7 +57,7 @@ impl Command for JoinServer {
             experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
         }
         introduce_again(experiment, server)?;
-        await_signs(experiment, self.time)?;
+        await_readiness(experiment, self.time)?;
         // The others know a server that has joined before.
         if is_new { tell_members(experiment, server) } else { Ok(()) }
     }
@@ -197,7 +197,7 @@ impl Command for Restart {
                 introduce_again(experiment, server)?;
             }
         }
-        if self.wait == Some(RestartWait::Nothing) { Ok(()) } else { await_signs(experiment, self.time) }
+        if self.wait == Some(RestartWait::Nothing) { Ok(()) } else { await_readiness(experiment, self.time) }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {

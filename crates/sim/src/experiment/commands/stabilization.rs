@@ -245,7 +245,7 @@ fn is_learner(server: NodeName, cluster: &SimulatedCluster) -> bool {
     cluster.reported_status(server).role == Some(ServerRole::Learner)
 }
 
-/// Returns whether a server reports that something waits to be decided. Servers of the user's need not report that.
+/// Returns whether a server reports that something waits to be decided. User servers need not report that.
 fn has_queue(server: NodeName, cluster: &SimulatedCluster) -> bool {
     cluster.reported_status(server).queued.is_some_and(|queued| queued > 0)
 }

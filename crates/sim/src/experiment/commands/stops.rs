@@ -12,7 +12,7 @@ use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 
 /// The interval at which the master checks in real time whether processes are left.
-const LOOK_AGAIN: Span = Span::milliseconds(1);
+const POLL_INTERVAL: Span = Span::milliseconds(1);
 
 arguments! {
     /// `stop SERVERS [within TIME] [signal=SIGNAL]`
@@ -83,7 +83,7 @@ impl Command for Stop {
         }
         if experiment.cluster.goes_by_wall_clock() {
             // The report of a crash may still be unread when its process is gone.
-            let until = experiment.cluster.present() + LOOK_AGAIN;
+            let until = experiment.cluster.present() + POLL_INTERVAL;
             while advance(experiment, until)? {}
         }
         handle_node_exits(experiment)
@@ -112,7 +112,7 @@ fn await_ends(experiment: &mut Experiment, servers: &[NodeName], deadline: Time)
         if left.is_empty() || now >= deadline {
             return Ok(left);
         }
-        let next = deadline.min(now + LOOK_AGAIN);
+        let next = deadline.min(now + POLL_INTERVAL);
         if !advance(experiment, next)? {
             experiment.cluster.advance_time(next)?;
         }

@@ -1,6 +1,6 @@
-//! `verify`: judges the run so far, by the answers of clients and the state of servers.
+//! `verify`: checks the run so far, by the answers of clients and the state of servers.
 //!
-//! To add a check, add a row to [`CHECKS`], and a function that judges the run to one of the files beside this one.
+//! To add a check, add a row to [`CHECKS`], and a function that checks the run to one of the files beside this one.
 
 mod answers;
 mod availability;
@@ -39,7 +39,7 @@ pub struct RunCheck {
 
 /// The result of a check, with the evidence in words.
 struct RunVerdict {
-    /// `None` if nothing has happened that could be judged.
+    /// `None` if nothing has happened that could be checked.
     verdict: Option<Verdict>,
     text: String,
     /// The violations that the text describes, as far as they name calls.
@@ -70,7 +70,7 @@ impl RunVerdict {
         Self { verdict: Some(Verdict::Undecided), ..Self::nothing(text) }
     }
 
-    /// Returns a result without a verdict. `why` says what was missing to judge.
+    /// Returns a result without a verdict. `why` says what was missing to check.
     fn nothing(why: impl Into<String>) -> Self {
         Self { verdict: None, text: why.into(), problems: Vec::new(), kind: None }
     }
@@ -84,7 +84,7 @@ fn by_consensus(program: &ServerProgram) -> bool {
     program.consistency() == Consistency::Consensus
 }
 
-/// All checks. Those that let time pass are the last, so that the others judge the run as the script has left it.
+/// All checks. Those that let time pass are the last, so that the others check the run as the script has left it.
 const CHECKS: [RunCheck; 10] = [
     RunCheck {
         name: "linearizable",
@@ -279,7 +279,7 @@ impl RunCheck {
     }
 }
 
-/// Executes the checks of all properties that the servers promise. Checks without anything to judge are left out.
+/// Executes the checks of all properties that the servers promise. Checks without anything to check are left out.
 fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
     let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);

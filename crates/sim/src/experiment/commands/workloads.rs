@@ -665,7 +665,7 @@ arguments! {
     pub struct Require { figure: FigureName, comparison: FigureComparison, value: Decimal }
 }
 
-/// The name of a figure of a workload.
+/// The name of a metric of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FigureName(&'static str);
 
@@ -677,7 +677,7 @@ impl Choices for FigureName {
     }
 }
 
-/// The relation that a figure must have to a value.
+/// The relation that a metric must have to a value.
 #[derive(Clone, Copy, Debug)]
 pub struct FigureComparison(fn(&Figure, &Figure) -> bool);
 

@@ -38,7 +38,7 @@ struct Table<'c> {
 }
 
 impl Table<'_> {
-    /// Adds a row, with `-` for protocols that have no such figure.
+    /// Adds a row, with `-` for protocols that have no such metric.
     fn add(&mut self, name: &str, cell: impl Fn(&ProtocolResult) -> Option<String>) {
         let cells = self.results.iter().map(|result| cell(result).unwrap_or_else(|| "-".to_owned()));
         self.rows.push((name.to_owned(), cells.collect()));

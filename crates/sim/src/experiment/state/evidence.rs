@@ -1,4 +1,4 @@
-//! Collects the evidence that `verify` judges: the operations of clients, and events that leave no trace in the state
+//! Collects the evidence that `verify` checks: the operations of clients, and events that leave no trace in the state
 //! of nodes.
 //!
 //! Observers of the trace collect it from the beginning of the run, if a command of the script will need it.
@@ -214,8 +214,8 @@ mod tests {
     #[test]
     fn a_message_neither_vanishes_nor_comes_from_nowhere() {
         assert_eq!(notes(&[(5, 3, 1), (2, 2, 0)]).miscounted_messages(1), None);
-        let flaw = notes(&[(5, 3, 1), (2, 3, 0)]).miscounted_messages(1).unwrap();
-        assert_eq!(flaw, "s2 received 3 `write` messages and 0 more were lost, but only 2 were sent to it");
+        let violation = notes(&[(5, 3, 1), (2, 3, 0)]).miscounted_messages(1).unwrap();
+        assert_eq!(violation, "s2 received 3 `write` messages and 0 more were lost, but only 2 were sent to it");
         assert!(notes(&[(5, 3, 1)]).miscounted_messages(0).unwrap().starts_with("1 sent messages"));
     }
 

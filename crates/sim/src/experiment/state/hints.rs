@@ -1,6 +1,6 @@
-//! Tells the user of mistakes of a program that no check names, such as an exception in a thread.
+//! Tells the user of errors of a program that no check names, such as an exception in a thread.
 //!
-//! Each hint is told once: below the next finding, or else as a gap. That is no event, so
+//! Each hint is reported once: below the next finding, or else as a gap. That is no event, so
 //! the transcript and the trace of a run that passes do not depend on hints.
 
 use std::collections::BTreeSet;
@@ -11,10 +11,10 @@ use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::cluster::SimulatedCluster;
 
-/// The most different exceptions that are told in a run.
+/// The most different exceptions that are reported in a run.
 const MAX_EXCEPTIONS: usize = 3;
 /// The most findings for which hints are looked for. Each look reads the logs of all servers.
-const MAX_LOOKS: usize = 10;
+const MAX_SCANS: usize = 10;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
 
@@ -38,10 +38,10 @@ fn after_comma(text: Option<&str>) -> String {
     text.map(|text| format!(", {text}")).unwrap_or_default()
 }
 
-/// The hints that were told.
+/// The hints that were reported.
 #[derive(Default)]
 pub struct Hints {
-    looks: usize,
+    scans: usize,
     told_exceptions: BTreeSet<String>,
     told_loops: BTreeSet<SpinLoop>,
     told_losses: BTreeSet<NodeName>,
@@ -60,11 +60,11 @@ impl Hints {
         cluster: &SimulatedCluster,
         certificate_error: Option<NodeName>,
     ) -> (String, Option<String>) {
-        self.looks += 1;
-        if self.looks > MAX_LOOKS {
+        self.scans += 1;
+        if self.scans > MAX_SCANS {
             return (String::new(), None);
         }
-        let mut hints = self.take_mistakes(cluster);
+        let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
         for (node, lost) in cluster.conduct().crash_losses().filter(|(node, _)| self.told_losses.insert(*node)) {
             hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
@@ -79,7 +79,7 @@ impl Hints {
     /// Returns the hints that no finding has shown, as warnings.
     pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = self.take_urgent(cluster);
-        gaps.extend(self.take_mistakes(cluster).into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
+        gaps.extend(self.take_bug_hints(cluster).into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
         gaps
     }
 
@@ -123,7 +123,7 @@ impl Hints {
         gaps
     }
 
-    fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
+    fn take_bug_hints(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
         for (server, exception) in cluster.conduct().exceptions() {
             if self.told_exceptions.len() < MAX_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
@@ -172,7 +172,7 @@ impl Hints {
             return None;
         }
         let unready = cluster.unready_nodes();
-        // A node in lockstep has put out `done` after each input, so it does flush.
+        // A node in lockstep has written `done` after each input, so it does flush.
         let may_buffer = |(server, was_asked): &(NodeName, bool)| {
             cluster.runs_foreign_program(*server) && (*was_asked || unready.contains(server))
         };

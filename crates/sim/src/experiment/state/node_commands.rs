@@ -102,7 +102,7 @@ impl NodeCommands {
         node: NodeName,
         CommandOrder { words, errors, limit }: CommandOrder<'_>,
     ) -> Result<Option<CommandTicket>, RunError> {
-        // Placeholders stay in the record, because `{data}` is another folder in each run.
+        // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
         let words: Vec<_> = words.iter().map(|word| cluster.fill_in(word, node)).collect();
         let number = self.started + 1;

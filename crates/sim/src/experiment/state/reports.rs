@@ -27,7 +27,7 @@ pub type CommandName = (usize, String);
 pub struct Reports {
     /// The current command. `None` at the end of the run.
     current: Option<CommandName>,
-    /// Set while a command behind `!` is executed.
+    /// Set while a command after `!` is executed.
     pub expected_failure: Option<ExpectedFailure>,
     /// Whether a command has failed since this was last reset. `must` checks it.
     pub has_failed: bool,
@@ -47,7 +47,7 @@ pub struct Reports {
     pub tested_workloads: BTreeSet<&'static str>,
     /// The lines of operations that were not answered in time although the script did not expect that.
     unanswered: Vec<usize>,
-    /// Whether a command has judged the answers of clients.
+    /// Whether a command has checked the answers of clients.
     pub has_judged_answers: bool,
 }
 
@@ -113,7 +113,7 @@ pub struct FailureReport<'r> {
     pub problems: &'r [Problem],
 }
 
-/// Writes the finding as on standard error, where each line of evidence begins with two blanks.
+/// Writes the finding as on standard error, where each line of evidence begins with two spaces.
 impl fmt::Display for ScriptFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.text)?;
@@ -134,7 +134,7 @@ pub enum BufferedOutput {
     AtNodes(StartedCommands),
 }
 
-/// A command behind `!`, which must fail, while it is executed.
+/// A command after `!`, which must fail, while it is executed.
 #[derive(Debug)]
 pub struct ExpectedFailure {
     pub phase: Phase,
@@ -348,7 +348,7 @@ impl Experiment {
     pub fn verify_chain(&mut self, server: NodeName, blocks: &[BlockRecord]) -> Result<(), RunError> {
         match verify(blocks) {
             Ok(()) => Ok(()),
-            Err(flaw) => self.report_finding(&CommandFailure::BrokenChain(server, flaw.to_string())),
+            Err(violation) => self.report_finding(&CommandFailure::BrokenChain(server, violation.to_string())),
         }
     }
 
@@ -361,7 +361,7 @@ impl Experiment {
         Ok(())
     }
 
-    /// Notes that the current command failed. This has no effect unless the command stands behind `!` or `must`.
+    /// Notes that the current command failed. This has no effect unless the command follows `!` or `must`.
     pub fn note_failure(&mut self) {
         self.reports.has_failed = true;
         if let Some(expected) = &mut self.reports.expected_failure {

@@ -23,13 +23,13 @@ pub struct Settings {
     /// The protocols that the script is for. Servers run the first one, unless `run` chose a program.
     pub protocols: Vec<&'static Protocol>,
     pub protocol_options: ProtocolOptions,
-    /// The command of `role`, for programs that talk TCP or UDP. It exits with 0 at the server that leads.
+    /// The command of `role`, for programs that use TCP or UDP. It exits with 0 at the server that leads.
     pub leader_command: Option<Vec<String>>,
     /// The servers that the script joins. At the prompt, those of later commands are not known yet.
     pub members: BTreeSet<NodeName>,
     /// The clients that the script joins. At the prompt, those of later commands are not known yet.
     pub clients: BTreeSet<NodeName>,
-    /// Whether a command will judge the run, so that evidence must be collected from the beginning.
+    /// Whether a command will check the run, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
     /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
     pub promises: BTreeMap<&'static str, bool>,

@@ -18,7 +18,7 @@ use splitbrain_core::wire::ErrorCode;
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
-/// repeats its mistake.
+/// repeats its error.
 const WRONG_ANSWERS_SHOWN: u64 = 3;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
@@ -71,7 +71,7 @@ pub struct WorkloadRun {
     /// The average time between two requests.
     interval: Span,
     timeout: Span,
-    dice: Dice,
+    rng: Dice,
     /// The number of begins and ends of requests so far.
     moments: u64,
 }
@@ -118,7 +118,7 @@ pub struct Pace {
     pub timeout: Span,
 }
 
-/// The figures of a workload that has ended.
+/// The metrics of a workload that has ended.
 pub struct FinishedWorkload {
     pub name: &'static str,
     pub figures: Vec<(String, Figure)>,
@@ -136,14 +136,14 @@ impl WorkloadRun {
         pace: Pace,
     ) -> Self {
         let now = cluster.now();
-        let mut dice = Dice::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
+        let mut rng = Dice::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
         let servers = servers.iter().cycle();
         let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
         let clients = clients.collect();
         let interval = pace.interval.unwrap_or_default();
         // Uniform between 0 and twice the interval, so that the average is the interval.
-        let first = now + drawn(interval.times(2), &mut dice);
+        let first = now + drawn(interval.times(2), &mut rng);
         Self {
             kind,
             workload,
@@ -162,7 +162,7 @@ impl WorkloadRun {
             next: pace.interval.map(|_| first),
             interval,
             timeout: pace.timeout,
-            dice,
+            rng,
             moments: 0,
         }
     }
@@ -325,19 +325,19 @@ impl WorkloadRun {
             if free.is_empty() {
                 break;
             }
-            let client = self.dice.one_of(&free);
-            let request = self.workload.next(client, &mut self.dice);
+            let client = self.rng.one_of(&free);
+            let request = self.workload.next(client, &mut self.rng);
             self.ask(cluster, client, request, false)?;
             were_any = true;
             // The interval counts from the time at which this request was due. So a late begin does not reduce the
             // rate.
-            self.next = Some(next + drawn(self.interval.times(2), &mut self.dice)).filter(|next| *next < self.until);
+            self.next = Some(next + drawn(self.interval.times(2), &mut self.rng)).filter(|next| *next < self.until);
         }
         Ok(were_any)
     }
 }
 
 /// Returns a random span between 0 and `longest`.
-fn drawn(longest: Span, dice: &mut Dice) -> Span {
-    Span(dice.below(longest.0 + 1))
+fn drawn(longest: Span, rng: &mut Dice) -> Span {
+    Span(rng.below(longest.0 + 1))
 }

@@ -1,4 +1,4 @@
-//! Tests figures against small runs that are counted by hand.
+//! Tests metrics against small runs that are counted by hand.
 
 use splitbrain_core::base::Incarnation;
 use splitbrain_core::machine::Payload;

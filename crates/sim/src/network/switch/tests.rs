@@ -98,7 +98,7 @@ impl Bench {
     /// Sends a message of each type, and returns a letter for each: `.` if it passes, `!` if it is let through, `h` if
     /// it is held, `c`, `d` or `l` if it is lost by a cut, a filter or a loss.
     fn fates(&mut self, kinds: &[&str]) -> String {
-        kinds.iter().map(|kind| letter(self.send(AB, 0, kind))).collect()
+        kinds.iter().map(|kind| character(self.send(AB, 0, kind))).collect()
     }
 
     fn idle(&mut self) -> Vec<String> {
@@ -120,7 +120,7 @@ fn name_of(fault: LinkFault) -> &'static str {
     }
 }
 
-fn letter(verdict: SendResult) -> char {
+fn character(verdict: SendResult) -> char {
     match verdict {
         SendResult::Passes(Transit { let_through: true, .. }) => '!',
         SendResult::Passes(_) => '.',
@@ -307,12 +307,12 @@ fn what_is_to_be_delivered_passes_everything_but_a_cut() {
 fn what_has_waited_is_not_held_again_and_what_is_delivered_not_lost_either() {
     let mut bench = Bench::default();
     bench.put(AB, all(), HOLD);
-    assert_eq!(letter(bench.send_as(SendKind::Released, AB, 0, "write")), '.');
+    assert_eq!(character(bench.send_as(SendKind::Released, AB, 0, "write")), '.');
     bench.put(AB, of("write"), DROP);
-    assert_eq!(letter(bench.send_as(SendKind::Released, AB, 0, "write")), 'd');
-    assert_eq!(letter(bench.send_as(SendKind::Delivered, AB, 0, "write")), '.');
+    assert_eq!(character(bench.send_as(SendKind::Released, AB, 0, "write")), 'd');
+    assert_eq!(character(bench.send_as(SendKind::Delivered, AB, 0, "write")), '.');
     bench.put(AB, all(), certain(LinkFault::Loss));
-    assert_eq!(letter(bench.send_as(SendKind::Delivered, AB, 0, "write")), '!');
+    assert_eq!(character(bench.send_as(SendKind::Delivered, AB, 0, "write")), '!');
 }
 
 #[test]

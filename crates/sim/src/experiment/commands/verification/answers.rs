@@ -10,7 +10,7 @@ use crate::cluster::RunError;
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::state::{Evidence, Experiment};
 
-/// Judges whether the answers of clients satisfy `guarantee`.
+/// Checks whether the answers of clients satisfy `guarantee`.
 pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> RunVerdict {
     experiment.reports.has_judged_answers = true;
     let operations = evidence.operations();
@@ -50,6 +50,6 @@ pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) ->
     experiment.reports.has_judged_answers = true;
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&evidence.operations());
     let kind = problems.first().and_then(|problem| problem.kind.clone());
-    // Undecided means here that no answer could be judged, so there is no verdict.
+    // Undecided means here that no answer could be checked, so there is no verdict.
     Ok(RunVerdict { verdict: Some(verdict).filter(|verdict| *verdict != Verdict::Undecided), text, problems, kind })
 }

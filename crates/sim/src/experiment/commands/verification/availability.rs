@@ -38,9 +38,10 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
         let deadline = experiment.cluster.now() + limit;
-        if let Some((operation, flaw)) = ask_clients(experiment, &[*client], deadline)? {
+        if let Some((operation, violation)) = ask_clients(experiment, &[*client], deadline)? {
             let group = names(group);
-            let text = format!("{flaw} (time limit: {limit}), although a majority ({group}) is running and connected");
+            let text =
+                format!("{violation} (time limit: {limit}), although a majority ({group}) is running and connected");
             return Ok(RunVerdict::violated_as(text, |reason| FailureKind::FailedProbe { reason, operation }));
         }
     }

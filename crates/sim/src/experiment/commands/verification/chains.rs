@@ -22,8 +22,8 @@ pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
     let shown = |(server, chain)| if let Inspected::Shown(blocks) = chain { Some((server, blocks)) } else { None };
     let chains: Vec<(NodeName, Vec<BlockRecord>)> = inspected.into_iter().filter_map(shown).collect();
     for (server, blocks) in &chains {
-        if let Err(flaw) = verify(blocks) {
-            return Ok(RunVerdict::violated(format!("the blockchain of {} is broken: {flaw}", server.in_words())));
+        if let Err(violation) = verify(blocks) {
+            return Ok(RunVerdict::violated(format!("the blockchain of {} is broken: {violation}", server.in_words())));
         }
     }
     let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());

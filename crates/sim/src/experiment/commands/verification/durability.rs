@@ -91,7 +91,7 @@ fn count_writes(entries: Vec<EntryRecord>) -> BTreeMap<WriteName, u64> {
     writes
 }
 
-/// Judges whether each acknowledged write is on a majority of the disks, as often as it was acknowledged.
+/// Checks whether each acknowledged write is on a majority of the disks, as often as it was acknowledged.
 fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[Disk], majority: usize) -> RunVerdict {
     let (mut missing, mut unclear) = (Vec::new(), Vec::new());
     for (write @ (client, operation), (count, at, event)) in acknowledged {

@@ -33,7 +33,7 @@ pub(super) fn judge_messages(experiment: &mut Experiment, evidence: &Evidence) -
     let counts = experiment.cluster.message_counts();
     let notes = evidence.notes();
     Ok(match (notes.miscounted_messages(counts.in_flight + counts.held), notes.messages()) {
-        (Some(flaw), _) => RunVerdict::violated(flaw),
+        (Some(violation), _) => RunVerdict::violated(violation),
         (None, 0) => RunVerdict::nothing("no message was sent"),
         (None, messages) => RunVerdict::holds(counted(messages, "message")),
     })

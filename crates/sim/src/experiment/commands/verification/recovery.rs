@@ -1,5 +1,5 @@
 //! Checks that let time pass: whether connected servers reach the same state, and whether clients get answers once
-//! faults are lifted.
+//! faults are cleared.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use crate::experiment::state::{Evidence, Experiment};
 /// The name of the check that servers come to hold the same.
 pub(super) const CONVERGED: &str = "converged";
 
-/// Returns whether any server reports a digest of its state. Programs of the user's need not report one.
+/// Returns whether any server reports a digest of its state. User programs need not report one.
 fn are_comparable(experiment: &Experiment) -> bool {
     experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
 }
@@ -57,16 +57,16 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     }
     if experiment.consistency() == Consistency::Eventual {
         for component in &components {
-            if let Some(flaw) = older_value(experiment, component, &writes)? {
-                return Ok(RunVerdict::violated_by(flaw));
+            if let Some(violation) = older_value(experiment, component, &writes)? {
+                return Ok(RunVerdict::violated_by(violation));
             }
         }
         // A user's own program may order writes by other rules.
-        let is_ours = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
-        if let Some(flaw) = lost_to_older(experiment, &operations)
-            && is_ours
+        let is_built_in = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
+        if let Some(violation) = lost_to_older(experiment, &operations)
+            && is_built_in
         {
-            return Ok(RunVerdict::violated(flaw));
+            return Ok(RunVerdict::violated(violation));
         }
     }
     if components.is_empty() {
@@ -171,7 +171,7 @@ pub(super) fn limit_of_elections(experiment: &Experiment) -> Span {
 pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     let limit = limit_of_elections(experiment);
     let begin = experiment.cluster.now();
-    lift_faults(experiment)?;
+    clear_faults(experiment)?;
     // This wait would demand again what the user has switched off.
     let may_differ = experiment.settings.promises.get(CONVERGED) == Some(&false);
     if are_comparable(experiment) && !may_differ {
@@ -187,8 +187,8 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
     if clients.is_empty() {
         return Ok(RunVerdict::nothing("there is no client to send requests"));
     }
-    if let Some((operation, flaw)) = ask_clients(experiment, &clients, begin + limit)? {
-        let reason = format!("{flaw} (time limit: {limit})");
+    if let Some((operation, violation)) = ask_clients(experiment, &clients, begin + limit)? {
+        let reason = format!("{violation} (time limit: {limit})");
         let judged = unless_disturbed(experiment, evidence, begin, reason.clone());
         return Ok(RunVerdict { kind: Some(FailureKind::FailedProbe { reason, operation }), ..judged });
     }
@@ -266,7 +266,7 @@ pub(super) fn ask_clients(
         }
         for (client, ticket) in tickets {
             let completion = await_answer_until(experiment, ticket, deadline)?;
-            let flaw = match &completion {
+            let violation = match &completion {
                 None => Some("got no response".to_owned()),
                 // Under gossip a server may lack a write that the client has seen at another one. It reports this,
                 // which is a correct answer.
@@ -277,9 +277,9 @@ pub(super) fn ask_clients(
                     wrong.map(|read| format!("returned the wrong value {}", quoted(&read.canonical().to_string())))
                 }
             };
-            if let Some(flaw) = flaw {
+            if let Some(violation) = violation {
                 let operation = operation(client).to_string();
-                let text = format!("`{operation}` from {client} {flaw}");
+                let text = format!("`{operation}` from {client} {violation}");
                 return Ok(Some((operation, text)));
             }
         }
@@ -289,7 +289,7 @@ pub(super) fn ask_clients(
 
 /// Heals the links and disks, calls off crashes, restarts dead servers and resumes paused ones. Delays, rates and
 /// clocks stay as they are.
-fn lift_faults(experiment: &mut Experiment) -> Result<(), RunError> {
+fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.cluster.heal()?;
     experiment.cluster.call_off_crashes();
     restore_connections(experiment)?;
