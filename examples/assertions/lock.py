@@ -20,6 +20,7 @@ def serve(endpoint: socket.socket) -> None:
         data, address = endpoint.recvfrom(100)
         verb, name = data.decode().split()
         if verb == "write":
+            print(f"{name} writes", flush=True)
             always(name == owner, "only the owner of the lock writes", {"writer": name, "owner": owner})
         elif name == owner or time.monotonic() > expiry:
             sometimes(owner not in ("", name), "the lock changes its owner", {})
