@@ -2,7 +2,7 @@
 
 /// The statements of a script, and the steps of nodes.
 pub const SCRIPT: &str = "master::script";
-/// The schedules of a search, and the attempts to shrink one.
+/// The schedules of a search, and their failures.
 pub const SEARCH: &str = "master::search";
 /// Starts, fallbacks, signals and exits of the processes of nodes.
 pub const PROCESSES: &str = "process::lifecycle";
