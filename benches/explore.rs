@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use mimalloc::MiMalloc;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
-use splitbrain_explore::{FailingSchedule, ScheduleOutcome, draw_schedule, run_schedule};
+use splitbrain_explore::{Counterexample, ScheduleOutcome, draw_schedule, run_schedule};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_sim::cluster::Interruption;
 
@@ -50,13 +50,13 @@ fn measure_search(bug: &'static PlantedBug) {
     let interruption = Interruption::default();
     let begin = Instant::now();
     let failing = |seed: u64| {
-        let ScheduleOutcome { script, failure, .. } = draw_schedule(seed, bug, &interruption, &|_| None);
-        Some(FailingSchedule::new(seed, script, failure?))
+        let ScheduleOutcome { plan, failure, .. } = draw_schedule(seed, bug, &interruption, &|_| None);
+        Some(Counterexample::new(seed, plan, failure?))
     };
     let Some(found) = (1..=SEEDS).find_map(failing) else { return println!("{}: not found", bug.name) };
-    let shortest = found.shrunk_against_correct_servers(bug.into(), &interruption, &|script| {
-        run_schedule(script, bug, &interruption).failure
+    let shortest = found.shrunk_against_correct_servers(bug.into(), &interruption, &|plan| {
+        run_schedule(&plan.to_string(), bug, &interruption).failure
     });
-    let (seconds, lines) = (begin.elapsed().as_secs_f64(), shortest.script.lines().count());
+    let (seconds, lines) = (begin.elapsed().as_secs_f64(), shortest.plan.lines.len());
     println!("{}: seed {}, {seconds:.1} s, {lines} lines", bug.name, shortest.seed);
 }

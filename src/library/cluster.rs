@@ -11,8 +11,8 @@ use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::gap::{WarningPolicy, verdict_with};
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
-    FailingSchedule, FirstFailure, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
-    ServerInvariant, ServersUnderTest, StateView, Tally, draw_schedule, run_watched_schedule, search,
+    FailingSchedule, FirstFailure, NOTHING_JUDGED, Plan, ScheduleCheck, ScheduleFault, Search, SearchSwitches,
+    SeedRange, ServerInvariant, ServersUnderTest, StateView, Tally, draw_schedule, run_watched_schedule, search,
 };
 use splitbrain_protocols::{Consistency, MakeServer, Protocol};
 use splitbrain_sim::cluster::Interruption;
@@ -54,7 +54,7 @@ pub struct Cluster {
     protocol: &'static Protocol,
     pub(super) invariants: Vec<ServerInvariant>,
     pub(super) view: StateView,
-    plan: SchedulePlan,
+    switches: SearchSwitches,
     options: Options,
 }
 
@@ -75,7 +75,7 @@ impl Cluster {
             protocol: Box::leak(Box::new(protocol)),
             invariants: Vec::new(),
             view: StateView::NONE,
-            plan: SchedulePlan::usual(),
+            switches: SearchSwitches::usual(),
             options: Options::default(),
         }
     }
@@ -132,27 +132,27 @@ impl Cluster {
     /// Switches kinds of faults on for [`Cluster::explore`].
     #[must_use]
     pub fn with_faults(self, faults: &[ScheduleFault]) -> Self {
-        Self { plan: faults.iter().copied().fold(self.plan, SchedulePlan::with_fault), ..self }
+        Self { switches: faults.iter().copied().fold(self.switches, SearchSwitches::with_fault), ..self }
     }
 
     /// Switches kinds of faults off for [`Cluster::explore`].
     #[must_use]
     pub fn without_faults(self, faults: &[ScheduleFault]) -> Self {
-        Self { plan: faults.iter().copied().fold(self.plan, SchedulePlan::without_fault), ..self }
+        Self { switches: faults.iter().copied().fold(self.switches, SearchSwitches::without_fault), ..self }
     }
 
     /// Switches checks on: for [`Cluster::explore`], and except for `available` also for [`Cluster::explore_scope`] and
     /// for `verify all` in [`Cluster::run`].
     #[must_use]
     pub fn with_checks(self, checks: &[ScheduleCheck]) -> Self {
-        Self { plan: checks.iter().copied().fold(self.plan, SchedulePlan::with_check), ..self }
+        Self { switches: checks.iter().copied().fold(self.switches, SearchSwitches::with_check), ..self }
     }
 
     /// Switches checks off: for [`Cluster::explore`], for [`Cluster::explore_scope`], and for `verify all` in
     /// [`Cluster::run`]. A script can still name them.
     #[must_use]
     pub fn without_checks(self, checks: &[ScheduleCheck]) -> Self {
-        Self { plan: checks.iter().copied().fold(self.plan, SchedulePlan::without_check), ..self }
+        Self { switches: checks.iter().copied().fold(self.switches, SearchSwitches::without_check), ..self }
     }
 
     /// Sets the seed of all random draws in [`Cluster::run`]. It overrides the seed in the script.
@@ -226,7 +226,7 @@ impl Cluster {
             seeds: SeedRange::all(first, last),
             jobs: available_parallelism().map_or(1, NonZeroUsize::get),
             findings: 1,
-            runner: &|| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
+            runner: &|_| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
             tried: &|tried| tally.lock().expect("no thread panics with it").add(&tried.outcome.tally),
             keep: &|found| found,
             is_over: &|| false,
@@ -234,18 +234,20 @@ impl Cluster {
         if found.is_empty() {
             self.check_gaps(&tally.into_inner().expect("no thread panics with it"), schedules)?;
         }
-        let flaw_of = |script: &str| {
-            // Shortening proposes nominations, and no other fault that the script did not have.
-            let is_allowed = self.plan.draws(ScheduleFault::Nominations) || !script.contains("\nnominate ");
-            is_allowed.then(|| run_watched_schedule(script, self.servers(), &interruption, &watch).failure)?
+        let rerun = |plan: &Plan| {
+            // Shrinking proposes nominations, and no other fault that the plan did not have.
+            if !self.switches.draws(ScheduleFault::Nominations) && plan.has_command("nominate") {
+                return None;
+            }
+            run_watched_schedule(&plan.to_string(), self.servers(), &interruption, &watch).failure
         };
-        Ok(found.into_iter().next().map(|found| self.hand_over(found.shrunk(&flaw_of))))
+        Ok(found.into_iter().next().map(|found| self.hand_over(found.shrunk(&rerun).into())))
     }
 
     /// Returns as an error why a search without findings is undecided, or else prints its warnings.
     fn check_gaps(&self, tally: &Tally, schedules: u64) -> Result<(), String> {
         let gaps = tally.gaps.of_search(schedules);
-        if tally.unjudged == schedules && self.plan.checks_servers() && self.invariants.is_empty() {
+        if tally.unjudged == schedules && self.switches.checks_servers() && self.invariants.is_empty() {
             return Err(NOTHING_JUDGED.to_owned());
         }
         let lines: String = gaps.iter().map(|gap| format!("{gap}\n")).collect();
@@ -273,7 +275,7 @@ impl Cluster {
     }
 
     pub(super) fn servers(&self) -> ServersUnderTest {
-        ServersUnderTest { plan: self.plan, ..self.protocol.into() }
+        ServersUnderTest { switches: self.switches, ..self.protocol.into() }
     }
 
     /// Returns a schedule that can draw itself. If a server panics in it, prints that panic.
@@ -289,6 +291,6 @@ impl Cluster {
 
     fn script_run(&self, script: &str, options: Options) -> ScriptRun {
         let options = Options { protocol: Some(self.protocol), ..options };
-        ScriptRun { script: script.to_owned(), options, invariants: self.invariants.clone(), plan: self.plan }
+        ScriptRun { script: script.to_owned(), options, invariants: self.invariants.clone(), switches: self.switches }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
-use splitbrain_explore::{FirstFailure, Flaw, SchedulePlan, ServerInvariant};
+use splitbrain_explore::{FirstFailure, Flaw, SearchSwitches, ServerInvariant};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
 use splitbrain_sim::cluster::{InMemory, Interruption};
@@ -51,7 +51,7 @@ pub struct Options {
 /// ```
 pub fn run(script: &str, options: &Options) -> Outcome {
     let (script, options) = (script.to_owned(), options.clone());
-    ScriptRun { script, options, invariants: Vec::new(), plan: SchedulePlan::usual() }.outcome()
+    ScriptRun { script, options, invariants: Vec::new(), switches: SearchSwitches::usual() }.outcome()
 }
 
 /// All that decides what a run does.
@@ -59,7 +59,7 @@ pub(super) struct ScriptRun {
     pub script: String,
     pub options: Options,
     pub invariants: Vec<ServerInvariant>,
-    pub plan: SchedulePlan,
+    pub switches: SearchSwitches,
 }
 
 impl ScriptRun {
@@ -138,7 +138,7 @@ fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item =
             err,
         },
         readers.into_iter().chain(observers),
-        run.plan.promises(),
+        run.switches.promises(),
     );
     Outcome {
         verdict,

@@ -374,8 +374,9 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
         let ScopeEnd::Fails(found) = searched(bug.into(), scope(3, 1, 1), &[]).0.end else {
             panic!("{name} is missed")
         };
-        let flaw_of =
-            |servers: ServersUnderTest| run_schedule(&found.script, servers, &Interruption::default()).failure;
+        let flaw_of = |servers: ServersUnderTest| {
+            run_schedule(&found.script, servers, &Interruption::default()).failure.map(splitbrain::Flaw::from)
+        };
         assert_eq!(flaw_of(bug.into()), Some(found.flaw.clone()), "{name}");
         assert_eq!(flaw_of(Protocol::named(bug.protocol.name).unwrap().into()), None, "{name}");
     }

@@ -10,8 +10,8 @@ use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{
-    FailingSchedule, FirstFailure, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally, TypeTally,
-    draw_schedule, is_same_on_processes, run_schedule, run_watched_schedule, search,
+    Counterexample, FailingSchedule, FirstFailure, Plan, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally,
+    TypeTally, draw_schedule, is_same_on_processes, run_schedule, run_watched_schedule, search,
 };
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
@@ -113,20 +113,20 @@ fn draw(servers: impl Into<ServersUnderTest>, seed: u64) -> ScheduleOutcome {
 }
 
 /// Returns the first schedule that finds a bug.
-fn finding(name: &str) -> (&'static PlantedBug, FailingSchedule) {
+fn finding(name: &str) -> (&'static PlantedBug, Counterexample) {
     let bug = PlantedBug::named(name).expect("there is one");
     let &(_, seed) = FOUND_BY.iter().find(|(found, _)| *found == name).expect("its seed is known");
-    let ScheduleOutcome { script, failure, .. } = draw(bug, seed);
+    let ScheduleOutcome { plan, failure, .. } = draw(bug, seed);
     let flaw = failure.unwrap_or_else(|| panic!("seed {seed} does not find {name}"));
-    (bug, FailingSchedule::new(seed, script, flaw))
+    (bug, Counterexample::new(seed, plan, flaw))
 }
 
 fn shortened_finding(name: &str) -> FailingSchedule {
     let ((bug, found), interruption) = (finding(name), Interruption::default());
-    let run = |script: &str| run_schedule(script, bug, &interruption).failure;
+    let run = |plan: &Plan| run_schedule(&plan.to_string(), bug, &interruption).failure;
     let shortest = found.shrunk_against_correct_servers(bug.into(), &interruption, &run);
-    assert_eq!(run(&shortest.script).as_ref(), Some(&shortest.flaw), "{name}");
-    shortest
+    assert_eq!(run(&shortest.plan).as_ref(), Some(&shortest.failure), "{name}");
+    shortest.into()
 }
 
 #[test]
@@ -186,9 +186,9 @@ fn nothing_is_found_in_right_servers_though_much_is_tried() {
             seeds: SeedRange::all(1, last),
             jobs: 2,
             findings: 1,
-            runner: &|| Box::new(|seed| draw(protocol, seed)),
+            runner: &|_| Box::new(|seed| draw(protocol, seed)),
             tried: &|tried| tally.lock().expect("no thread panics with it").add(&tried.outcome.tally),
-            keep: &|found| found,
+            keep: &FailingSchedule::from,
             is_over: &|| false,
         });
         assert!(found.is_empty(), "under {}: {}", protocol.name, found[0]);
@@ -239,7 +239,7 @@ fn the_script_of_a_schedule_repeats_its_steps() {
     let (steps, interruption) = (Steps::default(), Interruption::default());
     let watch = |_: &FirstFailure| Some(Box::new(steps.clone()) as Box<dyn Observer>);
     for (protocol, seed) in PROTOCOLS.iter().flat_map(|protocol| (1..=200).map(move |seed| (protocol, seed))) {
-        let script = draw_schedule(seed, protocol, &interruption, &watch).script;
+        let script = draw_schedule(seed, protocol, &interruption, &watch).plan.to_string();
         let drawn = steps.0.take();
         assert_eq!(run_watched_schedule(&script, protocol, &interruption, &watch).failure, None, "{script}");
         assert!(drawn.len() > 10 && drawn == steps.0.take(), "seed {seed}:\n{script}");
@@ -257,13 +257,14 @@ fn what_servers_do_in_memory_they_do_as_processes() {
         is_same_on_processes(script, bug, processes, &interruption)
     };
     for name in ["raft-forgets-votes", "client-follows-old-answers", "disk-keeps-torn-records", "network-keeps-cut"] {
-        let (bug, FailingSchedule { script, .. }) = finding(name);
+        let (bug, found) = finding(name);
+        let script = found.plan.to_string();
         assert!(is_same(&script, bug), "{name}: {script}");
     }
     // The processes do not know a bug with this name, so they run without it, and the runs must differ.
     let known = PlantedBug::named("raft-forgets-votes").expect("there is one");
     let unknown = Box::leak(Box::new(PlantedBug { name: "unknown", summary: "", protocol: known.protocol, ..*known }));
-    assert!(!is_same(&finding(known.name).1.script, unknown));
+    assert!(!is_same(&finding(known.name).1.plan.to_string(), unknown));
 }
 
 /// Processes may get messages ahead of time if nothing else can reach them before. The order of events must not change.

@@ -12,7 +12,7 @@ use splitbrain_core::base::{NodeName, Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
 use splitbrain_core::wire::control::{Inspect, InspectOk, PreVoteMode};
 use splitbrain_core::wire::{Request, StateChange};
-use splitbrain_explore::{SchedulePlan, ServersUnderTest, draw_schedule};
+use splitbrain_explore::{SearchSwitches, ServersUnderTest, draw_schedule};
 use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_sim::cluster::Interruption;
@@ -91,14 +91,14 @@ fn fault_of(line: &str) -> Option<ScheduleFault> {
 #[ignore = "slow"]
 fn schedules_have_the_faults_that_are_switched_on_and_no_others() {
     use ScheduleFault::{Crashes, FullDisks, TornWrites, WipedDisks};
-    let none = ScheduleFault::ALL.iter().copied().fold(SchedulePlan::usual(), SchedulePlan::without_fault);
+    let none = ScheduleFault::ALL.iter().copied().fold(SearchSwitches::usual(), SearchSwitches::without_fault);
     for &kind in ScheduleFault::ALL {
         let needs_crashes = [FullDisks, TornWrites, WipedDisks].contains(&kind);
         let allowed = if needs_crashes { vec![kind, Crashes] } else { vec![kind] };
-        let plan = allowed.iter().copied().fold(none, SchedulePlan::with_fault);
-        let servers = ServersUnderTest { plan, ..(&raft::PROTOCOL).into() };
+        let switches = allowed.iter().copied().fold(none, SearchSwitches::with_fault);
+        let servers = ServersUnderTest { switches, ..(&raft::PROTOCOL).into() };
         let has_kind = |seed: u64| {
-            let script = draw_schedule(seed, servers, &Interruption::default(), &|_| None).script;
+            let script = draw_schedule(seed, servers, &Interruption::default(), &|_| None).plan.to_string();
             let faults: Vec<_> = script.lines().filter_map(fault_of).collect();
             assert!(faults.iter().all(|fault| allowed.contains(fault)), "only {allowed:?}:\n{script}");
             faults.contains(&kind)

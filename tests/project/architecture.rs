@@ -35,6 +35,19 @@ const LAYERS: &[(&str, Layers)] = &[
             &["node", "strangers"],
         ],
     ),
+    (
+        "crates/explore/src",
+        &[
+            &["switches", "planted"],
+            &["action"],
+            &["plan"],
+            &["run"],
+            &["nemesis"],
+            &["shrink"],
+            &["search", "scope"],
+            &["invariant_tests"],
+        ],
+    ),
     ("crates/sim/src", &[&["network"], &["cluster"], &["experiment"]]),
 ];
 

@@ -14,6 +14,7 @@ use std::cell::Cell;
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_core::base::input_text::typed;
@@ -134,7 +135,7 @@ impl Write for OutputInForm {
 /// is dropped.
 struct OpenBlock {
     /// The state of the parser before the first line of the block.
-    before: LineParser<Rc<dyn Command>>,
+    before: LineParser<Arc<dyn Command>>,
     statements: Vec<Statement>,
     /// The lines of the block, as they will be written to the script.
     kept: Vec<String>,
@@ -143,7 +144,7 @@ struct OpenBlock {
 /// The run of one user at the prompt.
 struct Session {
     runner: Runner,
-    parser: LineParser<Rc<dyn Command>>,
+    parser: LineParser<Arc<dyn Command>>,
     block: Option<OpenBlock>,
     /// The joins that are in the script, but have not run yet.
     deferred: Vec<Statement>,

@@ -3,7 +3,7 @@
 //! A *crash point* is the moment just before a disk call, or the script's own `crash` line after the last call. A
 //! first run of each seed counts the calls. The report depends neither on the number of threads nor on their speed.
 //!
-//! `script.rs` checks and rewrites the user's script, `runner.rs` runs it and records the disk events, `plan.rs` lists
+//! `script.rs` checks the script and edits its plan, `runner.rs` runs it and records the disk events, `plan.rs` lists
 //! the points of a seed, `sweep.rs` tests them on several threads, `outcomes.rs` chooses the runs of one point, and
 //! `report.rs` groups the failures.
 //!

@@ -4,15 +4,16 @@
 //! The losses of the first run list all unsynced changes, and so show which outcomes would leave the same files.
 
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskLoss, DiskOperation, KeptChanges};
+use splitbrain_explore::Plan;
 
 use crate::plan::SeedPlan;
 use crate::runner::{ObservedRun, PointRunner};
-use crate::script::{NumberedLine, SweepError};
+use crate::script::SweepError;
 
 /// One run of a crash point.
 pub(super) struct OutcomeRun {
     pub outcome: CrashOutcome,
-    pub lines: Vec<NumberedLine>,
+    pub edited: Plan,
     pub run: ObservedRun,
     /// `None` if the run has failed before the crash.
     pub lost: Option<Vec<DiskLoss>>,
@@ -25,10 +26,10 @@ pub(super) fn test_point(
     call: u64,
 ) -> Result<Option<Vec<OutcomeRun>>, SweepError> {
     let test = |outcome| -> Result<_, SweepError> {
-        let lines = runner.script.at_call(plan.seed, &plan.rewrite, call, outcome);
-        let Some(run) = runner.test(&lines)? else { return Ok(None) };
+        let edited = runner.script.at_call(plan.seed, &plan.rewrite, call, outcome);
+        let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(None) };
         let lost = run.crashes_of(plan.rewrite.server).nth(plan.earlier_crashes).map(|crash| crash.losses.clone());
-        Ok(Some(OutcomeRun { outcome, lines, run, lost }))
+        Ok(Some(OutcomeRun { outcome, edited, run, lost }))
     };
     let Some(first) = test(CrashOutcome::Keeps(KeptChanges::Nothing))? else { return Ok(None) };
     let unsynced = first.lost.clone().unwrap_or_default();

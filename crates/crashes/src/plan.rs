@@ -34,14 +34,15 @@ impl SeedPlan {
     /// Plans the points of `node`, or of the only server that crashes, with numbers in `calls`.
     pub fn new(
         script: &CrashScript,
-        (seed, run): (u64, &ObservedRun),
+        seed: u64,
+        run: &ObservedRun,
         node: Option<NodeName>,
         calls: &RangeInclusive<u64>,
     ) -> Result<Self, SweepError> {
         if let Some(index) = run.unreached.front() {
-            return Err(broken(script, (seed, run), *index));
+            return Err(broken(script, seed, run, *index));
         }
-        let server = choose_server(script, (seed, run), node)?;
+        let server = choose_server(script, seed, run, node)?;
         let crashes: Vec<_> = run.crashes_of(server).collect();
         let (earlier_crashes, index) = (0..crashes.len())
             .rev()
@@ -49,7 +50,7 @@ impl SeedPlan {
             .expect("a plain line crashes the chosen server");
         let (earlier, crash) = (&crashes[..earlier_crashes], crashes[earlier_crashes]);
         if crash.follows_failure {
-            return Err(broken(script, (seed, run), index));
+            return Err(broken(script, seed, run, index));
         }
         script.check_ending(index, server)?;
         if !crash.is_restarted && run.failure.as_ref().is_none_or(|failure| failure.line.is_some()) {
@@ -64,8 +65,10 @@ impl SeedPlan {
             since: earlier.iter().rev().find_map(|earlier| earlier.index).map_or(0, |index| index + 1),
         };
         let numbers = earlier.last().map_or(0, |previous| previous.calls) + 1..=crash.calls + 1;
-        let point =
-            |number| PlannedPoint { number, call: run.call(server, number).filter(|_| number <= crash.calls).cloned() };
+        let point = |number| PlannedPoint {
+            number,
+            call: if number <= crash.calls { run.call(server, number).cloned() } else { None },
+        };
         let points = numbers.clone().filter(|number| calls.contains(number)).map(point).collect();
         Ok(Self { seed, rewrite, earlier_crashes, numbers, has_writes: !run.has_nothing_to_lose, points })
     }
@@ -73,17 +76,18 @@ impl SeedPlan {
 
 fn choose_server(
     script: &CrashScript,
-    (seed, run): (u64, &ObservedRun),
+    seed: u64,
+    run: &ObservedRun,
     node: Option<NodeName>,
 ) -> Result<NodeName, SweepError> {
     let crashed: BTreeSet<_> = run.crashes.iter().filter(|one| one.index.is_some()).map(|one| one.server).collect();
     let names = crashed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let name = &script.name;
     let text = match (node, crashed.first()) {
-        (_, None) if run.failure.is_some() => return Err(broken(script, (seed, run), script.crashes[0])),
+        (_, None) if run.failure.is_some() => return Err(broken(script, seed, run, script.crashes[0])),
         (_, None) => {
             let first = script.crashes[0];
-            format!("{}: `{}` finds no running server to crash", script.place(first), script.lines[first].text)
+            format!("{}: `{}` finds no running server to crash", script.place(first), script.plan.lines[first])
         }
         (Some(node), _) if crashed.contains(&node) => return Ok(node),
         (None, Some(only)) if crashed.len() == 1 => return Ok(*only),
@@ -96,13 +100,13 @@ fn choose_server(
 }
 
 /// Returns the error for a script that fails without the crash of the line with this index.
-fn broken(script: &CrashScript, (seed, run): (u64, &ObservedRun), index: usize) -> SweepError {
+fn broken(script: &CrashScript, seed: u64, run: &ObservedRun, index: usize) -> SweepError {
     let failure = run.failure.as_ref().map_or("the line was not reached", |failure| &failure.text);
     SweepError::Unsuitable(format!(
         "{}: with seed {seed}, the script fails before the crash of `{}`, so no crash point was tested; fix this \
          first:\n  {}",
         script.place(index),
-        script.lines[index].text,
+        script.plan.lines[index],
         failure.replace('\n', "\n  ")
     ))
 }

@@ -147,7 +147,7 @@ impl PointResults {
         self.add_gaps(gaps.filter(|gap| !gap.is_undecided() && !gap.may_follow_from_faults()));
         let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
         let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
-        let Some((OutcomeRun { outcome, lines, run, lost }, PointFailure { kind, line, text })) = worst else {
+        let Some((OutcomeRun { outcome, edited, run, lost }, PointFailure { kind, line, text })) = worst else {
             return;
         };
         let is_undecided = run.failure.is_none();
@@ -157,7 +157,7 @@ impl PointResults {
         let group = self.groups.entry(GroupKey { server, before, kind, line, is_undecided }).or_default();
         group.numbers.entry(seed).or_default().insert(number);
         if group.first.as_ref().is_none_or(|first| (seed, number) < (first.seed, first.number)) {
-            let script = lines.iter().flat_map(|line| [&line.text, "\n"]).collect();
+            let script = edited.to_string();
             group.first = Some(FirstPoint {
                 seed,
                 number,

@@ -11,12 +11,14 @@ use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT};
+use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
+use splitbrain_sim::experiment::{
+    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, run_script,
+};
 
-use crate::script::{CrashScript, NumberedLine, SweepError};
+use crate::script::{CrashScript, SweepError};
 
 /// How many of the last lines of a failed command's output its failure quotes.
 const QUOTED_LINES: usize = 5;
@@ -72,24 +74,25 @@ pub(super) struct PointFailure {
 impl PointRunner<'_> {
     /// Runs the script with only its seed changed. Returns `None` if the run was ended early.
     pub fn count(&self, seed: u64) -> Result<Option<ObservedRun>, SweepError> {
-        self.run(&self.script.unchanged(seed), self.script.crashes.iter().copied().collect(), OnFinding::Continue)
+        let script = self.script.executable(&self.script.plan.with_seed(seed), 0)?;
+        self.run(&script, self.script.crashes.iter().copied().collect(), OnFinding::Continue)
     }
 
     /// Runs the script of a crash point, up to its first failure. Returns `None` if the run was ended early.
-    pub fn test(&self, lines: &[NumberedLine]) -> Result<Option<ObservedRun>, SweepError> {
-        self.run(lines, VecDeque::new(), OnFinding::SkipRest)
+    pub fn test(&self, plan: &Plan, replaced: usize) -> Result<Option<ObservedRun>, SweepError> {
+        self.run(&self.script.executable(plan, replaced)?, VecDeque::new(), OnFinding::SkipRest)
     }
 
     fn run(
         &self,
-        lines: &[NumberedLine],
+        script: &Script,
         unreached: VecDeque<usize>,
         on_finding: OnFinding,
     ) -> Result<Option<ObservedRun>, SweepError> {
         let run = Rc::new(RefCell::new(ObservedRun { unreached, ..ObservedRun::default() }));
         let recorder = CrashRecorder {
             run: Rc::clone(&run),
-            lines: self.script.lines.clone(),
+            plan: self.script.plan.clone(),
             current: None,
             torn: BTreeSet::new(),
             has_failed: false,
@@ -105,7 +108,7 @@ impl PointRunner<'_> {
             out: Sink::new("standard output", io::sink()),
             err: Sink::new("standard error", io::sink()),
         };
-        let outcome = run_script(&self.script.parse(lines)?, options, [recorder]);
+        let outcome = run_script(script, options, [recorder]);
         if self.interruption.early_end().is_some() {
             return Ok(None);
         }
@@ -131,7 +134,9 @@ fn failure_of(
         (_, Some(finding)) => {
             let mut text = format!("{name}:{}: {finding}", finding.line);
             // The finding of an `exec` has only the exit code.
-            text.extend(output.iter().filter(|_| finding.evidence.is_empty()).flat_map(|line| ["\n  | ", line]));
+            if finding.evidence.is_empty() {
+                text.extend(output.iter().flat_map(|line| ["\n  | ", line]));
+            }
             return Ok(Some(PointFailure { kind: finding.identifier.clone(), line: Some(finding.line), text }));
         }
         (None, None) => return Ok(None),
@@ -144,7 +149,7 @@ fn failure_of(
 /// Fills an [`ObservedRun`] from the events of the trace.
 struct CrashRecorder {
     run: Rc<RefCell<ObservedRun>>,
-    lines: Vec<NumberedLine>,
+    plan: Plan,
     /// The index of the plain `crash` line that is running, and the last call of each server before it.
     current: Option<(usize, BTreeMap<NodeName, u64>)>,
     /// The servers whose next crash is torn.
@@ -168,7 +173,11 @@ impl CrashRecorder {
         let mut run = self.run.borrow_mut();
         match event {
             ScriptEvent::Command { line, text } => {
-                let is_this = |index: &usize| self.lines[*index].number == *line && self.lines[*index].text == *text;
+                let is_this = |index: &usize| {
+                    self.plan.lines[*index]
+                        .statement()
+                        .is_some_and(|it| it.place.line == *line && it.canonical() == *text)
+                };
                 let index = run.unreached.front().copied().filter(is_this);
                 run.unreached.retain(|unreached| Some(*unreached) != index);
                 let calls = || run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
@@ -176,7 +185,9 @@ impl CrashRecorder {
             }
             ScriptEvent::Settled => {
                 self.current = None;
-                run.output.retain(|_| self.has_failed);
+                if !self.has_failed {
+                    run.output.clear();
+                }
             }
             ScriptEvent::Printed { text } if !self.has_failed => {
                 run.output.extend(text.lines().map(|line| on_one_line(line).to_string()));
@@ -208,9 +219,15 @@ impl CrashRecorder {
                 run.crashes.push(crash);
             }
             NodeEvent::DiskLost(losses) => {
-                run.last_crash(server).into_iter().for_each(|crash| crash.losses = losses.to_vec());
+                if let Some(crash) = run.last_crash(server) {
+                    crash.losses = losses.to_vec();
+                }
             }
-            NodeEvent::Started { .. } => run.last_crash(server).into_iter().for_each(|crash| crash.is_restarted = true),
+            NodeEvent::Started { .. } => {
+                if let Some(crash) = run.last_crash(server) {
+                    crash.is_restarted = true;
+                }
+            }
             _ => {}
         }
     }

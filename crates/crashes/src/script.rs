@@ -1,10 +1,12 @@
-//! Checks that a script can test crash points, and rewrites it for one point.
+//! Checks that a script can test crash points, and edits its plan for one point.
 
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::wire::program_disk::{CrashOutcome, KeptChanges};
-use splitbrain_explore::without_seed;
+use splitbrain_explore::{CrashTrigger, Plan, PlanLine, SelectedServers, ServerAction, is_check};
 use splitbrain_script::Source;
-use splitbrain_sim::experiment::{Script, Statement, check, joined_servers, own_program, parse_checked, seed_of};
+use splitbrain_sim::experiment::{
+    Script, ScriptedFault, Statement, check, joined_nodes, own_program, parse_checked, seed_of,
+};
 
 /// Why crash points cannot be tested.
 #[derive(Debug, thiserror::Error)]
@@ -17,12 +19,11 @@ pub enum SweepError {
     Environment(#[from] SystemError),
 }
 
-/// A script with a plain `crash` line, a restart and a check. Unlike a parsed script, threads can share it.
+/// A script with a plain `crash` line, a restart and a check.
 #[derive(Debug)]
 pub struct CrashScript {
     pub(super) name: String,
-    /// The commands in canonical form, without the seed.
-    pub(super) lines: Vec<NumberedLine>,
+    pub(super) plan: Plan,
     /// The indexes of the lines that crash servers immediately.
     pub(super) crashes: Vec<usize>,
     /// The index of the last line that can restart a server.
@@ -31,13 +32,6 @@ pub struct CrashScript {
     last_check: Option<usize>,
     /// The script's own seed.
     pub(super) seed: u64,
-}
-
-/// A command, and the number of the line in the user's script that it comes from.
-#[derive(Clone, Debug)]
-pub(super) struct NumberedLine {
-    pub number: usize,
-    pub text: String,
 }
 
 /// How a plain `crash` line becomes a crash at a call.
@@ -66,22 +60,22 @@ impl CrashScript {
                  crash the built-in servers"
             )));
         }
-        let statements: Vec<_> = script.statements.iter().filter(|one| one.command.name != "seed").collect();
-        let crashes: Vec<_> = (0..statements.len()).filter(|index| is_plain_crash(statements[*index])).collect();
-        let last = |is_meant: fn(&Statement) -> bool| statements.iter().rposition(|one| one.and_nested().any(is_meant));
-        let is_unjudged = last(|one| one.action.begins_workload()) > last(|one| one.command.name == "require");
+        let plan = Plan::compile(script);
+        let lines = &plan.lines;
+        let last = |is_meant: fn(&Statement) -> bool| {
+            lines.iter().rposition(|line| line.statement().is_some_and(|it| it.and_nested().any(is_meant)))
+        };
+        let has_open_workload = last(|one| one.action.begins_workload()) > last(|one| one.command.name == "require");
         let prepared = Self {
             name,
-            lines: statements
-                .iter()
-                .map(|one| NumberedLine { number: one.place.line, text: without_seed(one) })
-                .collect(),
+            crashes: (0..lines.len()).filter(|index| injects(&lines[*index], ScriptedFault::CrashNow)).collect(),
             last_restart: last(|one| ["restart", "joinServer"].contains(&one.command.name)),
-            last_check: if is_unjudged { Some(statements.len()) } else { last(can_fail) },
-            crashes,
+            last_check: if has_open_workload { Some(lines.len()) } else { last(|one| is_check(one, false)) },
             seed: seed_of(&script.statements),
+            plan,
         };
-        let server = joined_servers(&script.statements).first().copied().unwrap_or(NodeName::server(1));
+        let server = joined_nodes(&script.statements).into_iter().find(|node| node.is_server());
+        let server = server.unwrap_or(NodeName::server(1));
         let Some(first) = prepared.crashes.first() else {
             return Err(SweepError::Unsuitable(format!(
                 "{} has no plain `crash` line (one without `at`, `after` or `when`); after the load, add lines such \
@@ -104,7 +98,7 @@ impl CrashScript {
                 "{}: nothing is checked after `{}`, so lost data would go unnoticed; after the restart, add an \
                  `expect`, or an `exec` that fails if data is missing:\n  {}",
                 self.place(index),
-                self.lines[index].text,
+                self.plan.lines[index],
                 example_check(server)
             )));
         }
@@ -115,60 +109,52 @@ impl CrashScript {
         SweepError::Unsuitable(format!(
             "{}: the server is not restarted after `{}`; before the checks, add:\n  restart {server}",
             self.place(index),
-            self.lines[index].text
+            self.plan.lines[index]
         ))
     }
 
     /// Returns the file and the line number for the line with this index.
     pub(super) fn place(&self, index: usize) -> String {
-        format!("{}:{}", self.name, self.lines[index].number)
+        format!("{}:{}", self.name, self.line_number(index))
     }
 
-    /// Returns the script with this seed.
-    pub(super) fn unchanged(&self, seed: u64) -> Vec<NumberedLine> {
-        std::iter::once(seed_line(seed)).chain(self.lines.iter().cloned()).collect()
+    /// Returns the number in the user's script of the line with this index. The seed counts as the first line.
+    pub(super) fn line_number(&self, index: usize) -> usize {
+        self.plan.lines[index].statement().map_or(1, |statement| statement.place.line)
     }
 
-    /// Returns the script with this seed in which the server crashes before `call`.
-    pub(super) fn at_call(
-        &self,
-        seed: u64,
-        rewrite: &CrashRewrite,
-        call: u64,
-        outcome: CrashOutcome,
-    ) -> Vec<NumberedLine> {
-        let CrashRewrite { index, server, others, is_torn, since } = rewrite;
+    /// Returns the plan with this seed in which the server crashes before `call`.
+    pub(super) fn at_call(&self, seed: u64, rewrite: &CrashRewrite, call: u64, outcome: CrashOutcome) -> Plan {
+        let CrashRewrite { index, server, ref others, is_torn, since } = *rewrite;
         // A crash keeps nothing by default, but a line such as `disk all torn` stays in the script.
         let is_default = outcome == CrashOutcome::Keeps(KeptChanges::Nothing) && !is_torn;
-        let suffix = if is_default { String::new() } else { format!(" {}", outcome.word()) };
-        let mut crashes = vec![format!("crash {server} at call {call}{suffix}")];
-        if !others.is_empty() {
-            crashes.push(format!("crash {}", others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")));
-        }
-        let number = self.lines[*index].number;
+        let trigger = CrashTrigger::AtCall(call, if is_default { None } else { Some(outcome) });
+        let mut edited = self.plan.with_seed(seed);
+        let mut lines = edited.lines[since..index].to_vec();
         // The crash may come before a `disk S torn`, which would then wait for a later crash.
-        let is_replaced = |line: &NumberedLine| {
-            let target = line.text.strip_prefix("disk ").and_then(|rest| rest.strip_suffix(" torn"));
-            target.is_some_and(|target| target == server.to_string() || format!("s{target}") == server.to_string())
-        };
-        std::iter::once(seed_line(seed))
-            .chain(self.lines[..*since].iter().cloned())
-            .chain(self.lines[*since..*index].iter().filter(|line| !is_replaced(line)).cloned())
-            .chain(crashes.into_iter().map(|text| NumberedLine { number, text }))
-            .chain(self.lines[index + 1..].iter().cloned())
-            .collect()
+        lines.retain(|line| !injects(line, ScriptedFault::TornDisk(server)));
+        lines.push(PlanLine::fault(ServerAction::CrashAt(server, trigger)));
+        if !others.is_empty() {
+            lines.push(PlanLine::fault(ServerAction::Crash(SelectedServers::Only(others.clone()))));
+        }
+        edited.lines.splice(since..=index, lines);
+        edited
     }
 
-    /// Parses rewritten lines. They keep their numbers, so that messages refer to the user's script.
-    pub(super) fn parse(&self, lines: &[NumberedLine]) -> Result<Script, SweepError> {
+    /// Returns the script of an edited plan. Messages must refer to the user's script, so its lines keep their numbers,
+    /// and new ones get that of the line with the index `replaced`.
+    pub(super) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SweepError> {
         let mut source = Source::empty(self.name.clone());
-        lines.iter().for_each(|line| source.push_line(&line.text));
+        for line in &plan.lines {
+            source.push_line(&line.to_string());
+        }
         let mut script = parse_checked(&source, |statements| check(statements, None))
             .map_err(|errors| SweepError::Unsuitable(format!("the `crash` line cannot be rewritten:\n{errors}")))?;
-        for (statement, line) in script.statements.iter_mut().zip(lines) {
+        for (statement, line) in script.statements.iter_mut().zip(&plan.lines).skip(1) {
+            let number = line.statement().map_or(self.line_number(replaced), |original| original.place.line);
             let mut next = Some(statement);
             while let Some(statement) = next {
-                statement.place.line = line.number;
+                statement.place.line = number;
                 next = statement.nested.as_deref_mut();
             }
         }
@@ -176,18 +162,8 @@ impl CrashScript {
     }
 }
 
-fn seed_line(seed: u64) -> NumberedLine {
-    NumberedLine { number: 1, text: format!("seed {seed}") }
-}
-
-fn is_plain_crash(statement: &Statement) -> bool {
-    statement.command.name == "crash" && statement.arguments[1..].iter().all(Option::is_none)
-}
-
-/// Returns whether a command can fail a run. Snapshots cannot: they differ from point to point, and are not compared.
-fn can_fail(statement: &Statement) -> bool {
-    let command = statement.command;
-    (command.is_check || command.must_succeed || command.name == "exec") && statement.action.snapshot_name().is_none()
+fn injects(line: &PlanLine, fault: ScriptedFault) -> bool {
+    line.statement().is_some_and(|statement| statement.action.fault() == Some(fault))
 }
 
 fn example_check(server: NodeName) -> String {

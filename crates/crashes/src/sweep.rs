@@ -99,7 +99,7 @@ impl CrashSweep<'_> {
         let (plans, points) = (Mutex::new(BTreeMap::new()), AtomicUsize::new(0));
         self.in_parallel(&seeds, &|runner, seed| {
             let Some(run) = runner.count(*seed)? else { return Ok(()) };
-            let mut plan = SeedPlan::new(self.script, (*seed, &run), self.node, &self.calls)?;
+            let mut plan = SeedPlan::new(self.script, *seed, &run, self.node, &self.calls)?;
             results.lock().expect("no thread panics with it").add_gaps(&run.gaps);
             plan.rewrite.is_torn |= self.is_torn;
             if points.fetch_add(plan.points.len(), Ordering::Relaxed) + plan.points.len() > MOST_POINTS {

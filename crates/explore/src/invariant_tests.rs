@@ -25,10 +25,12 @@ use splitbrain_sim::cluster::Interruption;
 use test_series::one_of;
 
 use crate::action::SetupAction;
+use crate::nemesis::machines::{DrawnCluster, draw_schedule};
+use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
-use crate::run::{FirstFailure, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
-use crate::schedule::DrawnCluster;
-use crate::search::FailingSchedule;
+use crate::run::failure::{FirstFailure, Flaw};
+use crate::run::{ScheduleOutcome, ServersUnderTest, run_watched_schedule};
+use crate::shrink::{Counterexample, FailingSchedule};
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;
@@ -328,14 +330,14 @@ fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
     let schedules = number_from_environment("SPLITBRAIN_SCHEDULES", SCHEDULES / one_of(10) as u64);
     let counts = Rc::default();
     for seed in first..first + schedules {
-        if let ScheduleOutcome { script, failure: Some(failure), .. } =
-            draw_checked::<S>(seed, protocol.into(), &counts)
+        if let ScheduleOutcome { plan, failure: Some(failure), .. } = draw_checked::<S>(seed, protocol.into(), &counts)
         {
-            let run = |script: &str| {
+            let run = |plan: &Plan| {
+                let script = &plan.to_string();
                 let watch = |found: &FirstFailure| checker::<S>(script, found, &counts);
                 run_watched_schedule(script, protocol, &Interruption::default(), &watch).failure
             };
-            panic!("{}", FailingSchedule::new(seed, script, failure).shrunk(&run));
+            panic!("{}", FailingSchedule::from(Counterexample::new(seed, plan, failure).shrunk(&run)));
         }
     }
     let counts = *counts.borrow();

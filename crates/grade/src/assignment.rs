@@ -8,7 +8,7 @@ use splitbrain_core::base::{SystemError, parse_decimal};
 use splitbrain_golden::{TRANSCRIPT, is_script};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
-use splitbrain_sim::experiment::{Script, Statement, TABLE, check, client_programs, joined_servers, parse_checked};
+use splitbrain_sim::experiment::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
 
 use crate::marks::{Points, SubmissionMarks};
 use crate::reports::submission_files;
@@ -105,7 +105,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
             "{shown} has no `run` command, so it would not start the submission; add `run`, or pass --program"
         ));
     };
-    if joined_servers(&script.statements[first_run..]).is_empty() {
+    if !joined_nodes(&script.statements[first_run..]).iter().any(|node| node.is_server()) {
         return mistake(format_args!(
             "{shown} starts no server after `run`, so it would not run the submission; put `run` before `nodes` or `cluster`"
         ));

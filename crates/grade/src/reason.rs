@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Exhibit, StopReason};
-use splitbrain_core::wording::identifies_exit;
 use splitbrain_diagram::{
     Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome,
 };
 use splitbrain_logs::{exception_in, last_output};
-use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
+use splitbrain_sim::experiment::{ProgramFailure, ScriptFinding, ScriptOutcome};
 
 /// What the operating system says about a failed start, each with what the student has to do. Archives from Windows
 /// cause both.
@@ -37,7 +36,9 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramE
     };
     let (headline, is_stop) = (finding.headline(diagram), finding.line.is_none());
     // The exceptions of other nodes are mostly consequences: their connections to this one fail.
-    if let Some(exit) = outcome.findings.first().filter(|first| !is_stop && identifies_exit(&first.identifier)) {
+    if let Some(exit) =
+        outcome.findings.first().filter(|first| !is_stop && first.program == Some(ProgramFailure::Exited))
+    {
         let log: Vec<_> = log_lines(exit).collect();
         return headline + &last_output(&log.join("\n"));
     }

@@ -15,7 +15,7 @@ pub use console::ConsoleParser;
 
 use std::collections::TryReserveError;
 use std::ops::Range;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::input_text::{first_disguised, typed};
 use splitbrain_core::base::{NodeKind, NodeName, limits};
@@ -374,7 +374,7 @@ impl<A> LineParser<A> {
             roles,
             message_types,
         };
-        Some(Statement { parsed: Rc::new(parsed), nested, place })
+        Some(Statement { parsed: Arc::new(parsed), nested, place })
     }
 
     /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors

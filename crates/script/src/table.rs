@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::input_text::typed;
 
@@ -172,7 +172,7 @@ impl<A> Script<A> {
 ///
 /// A script may have ten million statements, so equal lines share their [`ParsedCommand`].
 pub struct Statement<A> {
-    pub(super) parsed: Rc<ParsedCommand<A>>,
+    pub(super) parsed: Arc<ParsedCommand<A>>,
     /// The nested command, if there is one.
     pub nested: Option<Box<Self>>,
     /// The place of the command's name.
@@ -201,9 +201,20 @@ pub struct ParsedCommand<A> {
     pub message_types: Box<[String]>,
 }
 
+impl<A> ParsedCommand<A> {
+    /// Sets the text of the option `key`, or removes it. The caller changes the action to match.
+    ///
+    /// # Panics
+    /// If the command has no such option.
+    pub fn set_option(&mut self, key: &str, text: Option<&str>) {
+        let index = self.command.parameters.iter().position(|parameter| parameter.key() == Some(key));
+        self.arguments[index.expect("the command has this option")] = text.map(str::to_owned);
+    }
+}
+
 impl<A> Clone for Statement<A> {
     fn clone(&self) -> Self {
-        Self { parsed: Rc::clone(&self.parsed), nested: self.nested.clone(), place: self.place }
+        Self { parsed: Arc::clone(&self.parsed), nested: self.nested.clone(), place: self.place }
     }
 }
 
@@ -217,7 +228,7 @@ impl<A> Deref for Statement<A> {
 
 impl<A: Clone> DerefMut for Statement<A> {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        Rc::make_mut(&mut self.parsed)
+        Arc::make_mut(&mut self.parsed)
     }
 }
 

@@ -17,7 +17,7 @@ use splitbrain_console::VERSION;
 use splitbrain_sim::experiment::HELP_WIDTH;
 
 pub use crashes::CrashesArguments;
-pub use explore::{ExploreArguments, ExploreCommand, MergeArguments, value_of_faults};
+pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
 pub use grade::{GradeArguments, OnOrOff};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};

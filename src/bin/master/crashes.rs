@@ -8,6 +8,7 @@ use std::time::Duration;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, SystemError, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
+use splitbrain_explore::save_new;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers;
 use splitbrain_process::WallLimit;
@@ -17,7 +18,7 @@ use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
     Extent, Failure, conclude, is_standard_input, listen, print, processes, read_source, remove_at_exit, tell,
 };
-use crate::findings::{check_out, save_new};
+use crate::findings::check_out;
 use crate::search_progress::{ProgressLine, in_words};
 
 /// Tests the crash points of a script.
@@ -50,7 +51,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     .run();
     drop((progress, removal, orphans));
     let mut report = report?;
-    save_scripts(&mut report, arguments)?;
+    save_scripts(&mut report, arguments);
     print(match arguments.format {
         ReportFormat::Human => report.to_string(),
         ReportFormat::Json => serde_json::to_string(&report).expect("texts and numbers") + "\n",
@@ -61,7 +62,9 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     if report.tested < report.points {
         tell("notice: stopped before all crash points were tested; --calls and --shard select a part of them");
     }
-    report.advice().into_iter().for_each(|advice| tell(format_args!("notice: {advice}")));
+    if let Some(advice) = report.advice() {
+        tell(format_args!("notice: {advice}"));
+    }
     Ok(match conclude(report.verdict(), &report.gaps, arguments.warnings) {
         Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,
@@ -78,17 +81,18 @@ impl From<SweepError> for Failure {
 }
 
 /// Saves the script of each group. The report is still worth printing if that fails.
-fn save_scripts(report: &mut CrashReport, arguments: &CrashesArguments) -> Result<(), Failure> {
-    let stem = arguments.script.file_stem().filter(|_| !is_standard_input(Some(&arguments.script)));
-    let stem = stem.map_or("script".into(), |stem| stem.to_string_lossy());
+fn save_scripts(report: &mut CrashReport, arguments: &CrashesArguments) {
+    let stem = match arguments.script.file_stem() {
+        Some(stem) if !is_standard_input(Some(&arguments.script)) => stem.to_string_lossy(),
+        Some(_) | None => "script".into(),
+    };
     for group in &mut report.groups {
         let name = format!("{stem}-{}.txt", group.file_word());
         match save_new(&arguments.out, Path::new(&name), &group.script()) {
-            Err(Failure::Environment(error)) => tell(format_args!("warning: {name} was not saved: {error}")),
-            saved => group.saved = Some(saved?),
+            Err(error) => tell(format_args!("warning: {name} was not saved: {error}")),
+            Ok(path) => group.saved = Some(path),
         }
     }
-    Ok(())
 }
 
 /// The progress of a sweep.

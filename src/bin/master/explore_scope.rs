@@ -1,22 +1,19 @@
 //! `master explore --scope`: checks every schedule of a small scope, and saves the first that fails.
 
-use std::num::NonZeroUsize;
 use std::path::Path;
-use std::thread::available_parallelism;
 
 use serde_json::json;
 use splitbrain_core::base::Verdict;
 use splitbrain_explore::{
     FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
-    ServersUnderTest, StateView, search_scope,
+    ServersUnderTest, StateView, file_name, search_scope,
 };
 use splitbrain_process::WallLimit;
 use splitbrain_process::listen_for_signals;
-use splitbrain_protocols::{Protocol, raft};
 
 use crate::arguments::{ExploreArguments, ReportFormat};
 use crate::common::{Failure, print, prose, tell};
-use crate::findings::{check_out, file_name, save_found, text_of_finding};
+use crate::findings::{check_out, text_of_finding};
 use crate::search_progress::ProgressLine;
 
 /// Searches a scope, and prints what is known of it then.
@@ -24,25 +21,22 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     check_out(&arguments.out)?;
     let interruption = listen_for_signals()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let protocol = arguments.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL);
-    let bug = arguments.bug();
-    let servers = bug.map_or(protocol.into(), ServersUnderTest::from);
+    let servers = arguments.built_in_servers();
     let view = StateView::of_included(servers);
     let subject = ScopeSubject { servers, view, invariants: &[], interruption: &interruption, at_end: &|_| {} };
-    let jobs = arguments.jobs.or_else(|| available_parallelism().ok()).map_or(1, NonZeroUsize::get);
     let progress = ProgressLine::begin();
     let report = |ScopeProgress { schedules, states, .. }| {
         progress.update(|_| vec![format!("so far: {states} states"), format!("{schedules} schedules")]);
     };
-    let outcome = search_scope(&ScopeSearch { scope, subject, jobs, report: &report });
+    let outcome = search_scope(&ScopeSearch { scope, subject, jobs: arguments.jobs(), report: &report });
     drop(progress);
     let found = match &outcome.end {
-        ScopeEnd::Fails(found) => Some(saved(found, servers, &arguments.out)?),
+        ScopeEnd::Fails(found) => Some(saved(found, servers, &arguments.out)),
         ScopeEnd::Holds | ScopeEnd::Incomplete(_) => None,
     };
     print(match arguments.format {
         ReportFormat::Human => {
-            let finding = found.as_ref().map(|found| text_of_finding("", found, bug.map(|bug| bug.name)));
+            let finding = found.as_ref().map(|found| text_of_finding("", found));
             finding.unwrap_or_default() + &prose(&outcome.summary())
         }
         ReportFormat::Json => json_of(&outcome, found.as_ref()),
@@ -54,13 +48,12 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
 }
 
 /// Saves a script that fails.
-fn saved(found: &FailingSchedule, servers: ServersUnderTest, folder: &Path) -> Result<ReportedSchedule, Failure> {
-    let mut found = ReportedSchedule::new(found.clone(), None);
-    match save_found(folder, Path::new(&file_name(servers, &found, "scope")), &found) {
-        Err(Failure::Environment(error)) => tell(format_args!("warning: the script was not saved: {error}")),
-        path => found.saved = Some(path?),
+fn saved(found: &FailingSchedule, servers: ServersUnderTest, directory: &Path) -> ReportedSchedule {
+    let mut found = ReportedSchedule::new(found.clone(), servers.bug.map(|bug| bug.name));
+    if let Err(error) = found.save(directory, Path::new(&file_name(servers, &found.kind, "scope"))) {
+        tell(format_args!("warning: the script was not saved: {error}"));
     }
-    Ok(found)
+    found
 }
 
 fn json_of(ScopeOutcome { scope, progress, end }: &ScopeOutcome, found: Option<&ReportedSchedule>) -> String {

@@ -10,7 +10,7 @@ use splitbrain_explore::merge;
 
 use crate::arguments::MergeArguments;
 use crate::common::Failure;
-use crate::findings::{check_out, print_report, save_found, verdict_of};
+use crate::findings::{check_out, print_report, verdict_of};
 
 /// The extension of files with results.
 const ENDING: &str = "json";
@@ -27,7 +27,7 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
     for found in report.found.iter_mut().chain(&mut report.found_later) {
         let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
         if let Some(name) = name {
-            found.saved = Some(save_found(&arguments.out, &name, found)?);
+            found.save(&arguments.out, &name)?;
         }
     }
     print_report(&report, arguments.format)?;

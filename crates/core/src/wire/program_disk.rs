@@ -23,7 +23,7 @@ pub enum DiskModel {
 }
 
 /// Which unsynced changes survive a power loss.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CrashOutcome {
     /// The seed chooses them.
     Torn,
@@ -32,7 +32,7 @@ pub enum CrashOutcome {
 }
 
 /// The canonical outcomes of a power loss, which every [`DiskModel`] permits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptChanges {
     /// No unsynced change survives.

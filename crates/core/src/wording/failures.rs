@@ -224,19 +224,6 @@ fn log_below(lines: &[String], heading: &str, if_empty: &str) -> String {
     lines.iter().fold(first, |text, line| text + "\n  | " + line)
 }
 
-/// Returns whether an [identifier](identifier_of) is that of an unexpected exit of a program with a network.
-#[must_use]
-pub fn identifies_exit(identifier: &str) -> bool {
-    matches!(identifier.split_once(' '), Some(("s" | "c" | "n", "ended by itself" | "exited after a typed line")))
-}
-
-/// Returns whether an [identifier](identifier_of) is that of a server which did not become ready.
-#[must_use]
-pub fn identifies_unready_server(identifier: &str) -> bool {
-    let problem = identifier.split_once(' ').filter(|(node, _)| ["s", "n"].contains(node)).map(|(_, rest)| rest);
-    problem.is_some_and(|problem| problem.starts_with("has not said `") || problem.starts_with("does not listen at "))
-}
-
 /// Returns the identifier of a failure with this frozen text: its first words. If the first line ends with a colon, the
 /// first words of the second line follow. Digits are left out, because they change while a script is shrunk.
 ///

@@ -46,7 +46,5 @@ macro_rules! two_texts {
 mod failures;
 mod warnings;
 
-pub use failures::{
-    CommandFailure, Disagreement, identifier_of, identifies_exit, identifies_unready_server, log_in_words,
-};
+pub use failures::{CommandFailure, Disagreement, identifier_of, log_in_words};
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};

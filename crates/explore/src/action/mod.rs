@@ -1,23 +1,23 @@
-//! The lines of a schedule as values. [`Display`] writes an action as a line of a script, and [`Action::parse`] reads one
-//! back.
+//! The lines of a schedule as values. [`Display`] writes an action as a line of a script.
 //!
-//! Code that treats actions differently matches on them without a wildcard arm, so the compiler names every place that
+//! Code that treats faults differently matches on them without a wildcard arm, so the compiler names every place that
 //! must handle a new one.
 //!
-//! Deliberately missing: commands and options that no search generates. Such lines of a user's script are
-//! [opaque](Action::Opaque).
+//! Deliberately missing: commands and options that no search generates. A user's lines stay
+//! [statements](Action::User).
 
 mod network;
-mod parse;
 mod server;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::{self, Display, Formatter, Write as _};
+use std::fmt::{self, Display, Formatter};
 
 use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::StallCommand;
+use splitbrain_sim::experiment::{Statement, joined_nodes};
 
-use crate::plan::ScheduleCheck;
+use crate::switches::ScheduleCheck;
 
 pub use network::{LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
 pub use server::{CrashTrigger, SelectedServers, ServerAction};
@@ -35,8 +35,20 @@ pub enum Action {
     Server(ServerAction),
     Check(CheckAction),
     /// A line that a user wrote. It is executed as it is, and never simplified.
-    Opaque(String),
+    User(UserCommand),
 }
+
+/// A statement of a user's script.
+#[derive(Clone, Debug)]
+pub struct UserCommand(pub Statement);
+
+impl PartialEq for UserCommand {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.canonical() == other.0.canonical()
+    }
+}
+
+impl Eq for UserCommand {}
 
 impl Action {
     /// The last line of most schedules.
@@ -49,11 +61,11 @@ impl Action {
         match self {
             Self::Link(action) => action.undo().map(Self::Link),
             Self::Server(action) => action.undo().map(Self::Server),
-            Self::Setup(_) | Self::Wait(_) | Self::Client(_) | Self::Check(_) | Self::Opaque(_) => None,
+            Self::Setup(_) | Self::Wait(_) | Self::Client(_) | Self::Check(_) | Self::User(_) => None,
         }
     }
 
-    /// Returns the first word of the line.
+    /// Returns the name of the command.
     pub fn command(&self) -> &str {
         match self {
             Self::Setup(action) => action.command(),
@@ -62,13 +74,38 @@ impl Action {
             Self::Link(action) => action.command(),
             Self::Server(action) => action.command(),
             Self::Check(action) => action.command(),
-            Self::Opaque(line) => line.split(' ').next().unwrap_or_default(),
+            Self::User(UserCommand(statement)) => statement.typed_name,
         }
     }
 
     /// Returns the duration of a `wait`.
     pub fn wait_time(&self) -> Option<Span> {
-        if let Self::Wait(time) = self { Some(*time) } else { None }
+        match self {
+            Self::Wait(time) => Some(*time),
+            Self::User(UserCommand(statement)) => statement.action.waits_for(),
+            _ => None,
+        }
+    }
+
+    /// Returns the duration of a `workload`.
+    pub fn workload_time(&self) -> Option<Span> {
+        match self {
+            Self::Setup(SetupAction::Workload(workload)) => Some(workload.time),
+            Self::User(UserCommand(statement)) => statement.action.workload_time(),
+            _ => None,
+        }
+    }
+
+    /// Returns the nodes that the line adds to the cluster.
+    pub fn joined_nodes(&self) -> Vec<NodeName> {
+        match self {
+            Self::Setup(SetupAction::Cluster(ClusterSetup { servers, clients, .. })) => {
+                (1..=*servers).map(NodeName::server).chain((1..=clients.unwrap_or(0)).map(NodeName::client)).collect()
+            }
+            Self::Setup(SetupAction::Nodes(count)) => (0..*count).map(NodeName::node).collect(),
+            Self::User(UserCommand(statement)) => joined_nodes(std::slice::from_ref(statement)),
+            _ => Vec::new(),
+        }
     }
 
     /// Returns whether the line is a `verify`.
@@ -86,19 +123,22 @@ impl Display for Action {
             Self::Link(action) => action.fmt(f),
             Self::Server(action) => action.fmt(f),
             Self::Check(action) => action.fmt(f),
-            Self::Opaque(line) => f.write_str(line),
+            Self::User(UserCommand(statement)) => f.write_str(&statement.canonical()),
         }
     }
 }
 
 /// Returns the script that has one line for each action.
 pub fn script_of<'a>(actions: impl IntoIterator<Item = &'a Action>) -> String {
-    let mut script = String::new();
-    actions.into_iter().for_each(|action| writeln!(script, "{action}").expect("writing to a string cannot fail"));
-    script
+    actions.into_iter().map(|action| format!("{action}\n")).collect()
 }
 
-/// A line before the first fault.
+/// Returns the sum of the waits among these actions, or `None` if there are none.
+pub fn total_wait<'a>(actions: impl IntoIterator<Item = &'a Action>) -> Option<Span> {
+    actions.into_iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time)
+}
+
+/// A line that configures or structures a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetupAction {
     /// `seed 7`
@@ -107,6 +147,12 @@ pub enum SetupAction {
     /// `nodes 3`
     Nodes(u32),
     Workload(WorkloadSetup),
+    /// `stall s1 for 1ms at "main"`
+    Stall(Box<StallCommand>),
+    /// `nemesis begin`
+    BeginPeriod,
+    /// `nemesis end`
+    EndPeriod,
 }
 
 /// `cluster servers=3 clients=2 protocol=raft reads=index prevote=off`
@@ -138,31 +184,36 @@ pub struct WorkloadSetup {
 }
 
 impl SetupAction {
-    fn command(&self) -> &'static str {
+    pub fn command(&self) -> &'static str {
         match self {
             Self::Seed(_) => "seed",
             Self::Cluster(_) => "cluster",
             Self::Nodes(_) => "nodes",
             Self::Workload(_) => "workload",
+            Self::Stall(_) => "stall",
+            Self::BeginPeriod | Self::EndPeriod => "nemesis",
         }
     }
 }
 
 impl Display for SetupAction {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.command())?;
+        let command = self.command();
         match self {
-            Self::Seed(seed) => write!(f, " {seed}"),
+            Self::Seed(seed) => write!(f, "{command} {seed}"),
             Self::Cluster(ClusterSetup { servers, clients, protocol, reads_by_index, lacks_prevotes }) => {
-                write!(f, " servers={servers}")?;
+                write!(f, "{command} servers={servers}")?;
                 write_option(f, "clients", *clients)?;
                 write_option(f, "protocol", *protocol)?;
                 write_option(f, "reads", reads_by_index.then_some("index"))?;
                 write_option(f, "prevote", lacks_prevotes.then_some("off"))
             }
-            Self::Nodes(count) => write!(f, " {count}"),
+            Self::Nodes(count) => write!(f, "{command} {count}"),
+            Self::Stall(stall) => stall.fmt(f),
+            Self::BeginPeriod => write!(f, "{command} begin"),
+            Self::EndPeriod => write!(f, "{command} end"),
             Self::Workload(WorkloadSetup { name, rate, time, clients }) => {
-                write!(f, " {name} rate={rate} time={time}")?;
+                write!(f, "{command} {name} rate={rate} time={time}")?;
                 write_option(f, "clients", *clients)
             }
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use splitbrain_core::base::{ClockRate, NodeName, Offset};
 use splitbrain_core::fault::{ClockFault, DiskFault};
+use splitbrain_core::wire::program_disk::CrashOutcome;
 
 use crate::action::network::{SelectedNodes, write_nodes};
 
@@ -107,8 +108,17 @@ pub enum CrashTrigger {
     AfterFirstOutput,
     /// `after 2 calls`, for a program whose disk calls a supervisor sees.
     AfterCalls(u64),
-    /// `when sends vote to s2`, followed by `before` if the message does not leave.
-    Sends { kind: Arc<str>, to: SelectedNodes, is_before: bool },
+    /// `at call 7 torn`, where calls are counted from the server's first start.
+    AtCall(u64, Option<CrashOutcome>),
+    /// `when sends vote to s2`
+    Sends {
+        /// The message type.
+        kind: Arc<str>,
+        /// The recipients.
+        to: SelectedNodes,
+        /// Whether the server crashes before the message leaves.
+        is_before: bool,
+    },
 }
 
 impl Display for CrashTrigger {
@@ -117,6 +127,8 @@ impl Display for CrashTrigger {
             Self::AfterOutputs(count) => write!(f, "after {count} outputs"),
             Self::AfterFirstOutput => f.write_str("after 1 output"),
             Self::AfterCalls(count) => write!(f, "after {count} calls"),
+            Self::AtCall(call, None) => write!(f, "at call {call}"),
+            Self::AtCall(call, Some(outcome)) => write!(f, "at call {call} {}", outcome.word()),
             Self::Sends { kind, to, is_before } => {
                 write!(f, "when sends {kind} to {to}{}", if *is_before { " before" } else { "" })
             }

@@ -23,10 +23,12 @@ use crate::action::{
     Action, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
     SelectedNodes, ServerAction, SetupAction,
 };
-use crate::live::{LiveRun, RunEnd};
-use crate::run::{FirstFailure, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
+use crate::plan::Plan;
+use crate::run::failure::{FirstFailure, RunFailure};
+use crate::run::live::{LiveRun, RunEnd};
+use crate::run::server_invariant::ServerInvariant;
+use crate::run::{ServersUnderTest, drive_schedule, run_watched_schedule};
 use crate::scope::{MAX_OPERATIONS, MAX_SERVERS, Scope};
-use crate::server_invariant::ServerInvariant;
 
 /// The only key of a scope.
 const KEY: char = 'x';
@@ -206,7 +208,7 @@ pub(super) enum Epilogue {
 }
 
 /// The script of a run that has failed, and its failure.
-pub(super) type FailedScript = (String, Flaw);
+pub(super) type FailedScript = (Plan, RunFailure);
 
 impl ScopeSubject<'_> {
     pub(super) fn has_consensus(&self) -> bool {
@@ -233,14 +235,14 @@ impl ScopeSubject<'_> {
             }
         };
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
-        let (script, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(is_judged), |failure| Err((script, failure)))
+        let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
+        failure.map_or(Ok(is_judged), |failure| Err((plan, failure)))
     }
 
     /// Executes a script as a user would, with the invariants.
-    pub(super) fn run(&self, script: &str) -> Option<Flaw> {
+    pub(super) fn run(&self, plan: &Plan) -> Option<RunFailure> {
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
-        run_watched_schedule(script, self.servers, self.interruption, &watch).failure
+        run_watched_schedule(&plan.to_string(), self.servers, self.interruption, &watch).failure
     }
 
     /// Executes transitions, and returns what `read` makes of the run and of the activity in the last transition.
@@ -264,8 +266,8 @@ impl ScopeSubject<'_> {
             Err(RunEnd::Abandoned)
         };
         let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
-        let (script, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(result), |failure| Err((script, failure)))
+        let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
+        failure.map_or(Ok(result), |failure| Err((plan, failure)))
     }
 
     /// Returns what a node is like now.

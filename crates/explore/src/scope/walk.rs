@@ -7,14 +7,14 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use splitbrain_core::base::Verdict;
-
-use crate::live::LiveRun;
+use crate::plan::Plan;
+use crate::run::failure::FailureCause;
+use crate::run::live::LiveRun;
+use crate::run::tally::NOTHING_JUDGED;
 use crate::scope::model::{GlobalState, LinkSet, ScopeModel};
 use crate::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
 use crate::scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, grouped};
-use crate::search::FailingSchedule;
-use crate::tally::NOTHING_JUDGED;
+use crate::shrink::Counterexample;
 
 /// The most states of a search. Each takes about 100 bytes, with its share of the model.
 const MAX_STATES: u64 = 100_000_000;
@@ -45,7 +45,7 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
         let result = walk.visit_all(&first);
         progress = walk.progress;
         result?;
-        let needs_evidence = search.subject.servers.plan.checks_servers() && search.subject.invariants.is_empty();
+        let needs_evidence = search.subject.servers.switches.checks_servers() && search.subject.invariants.is_empty();
         match needs_evidence && !walk.has_judged.into_inner() {
             true => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
             false => Ok(()),
@@ -54,15 +54,15 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
     let end = match result {
         Ok(()) => ScopeEnd::Holds,
         Err(Halt::Incomplete(reason)) => ScopeEnd::Incomplete(reason),
-        Err(Halt::Failed((_, failure))) if failure.kind == Verdict::Mistake.name() => {
+        Err(Halt::Failed((_, failure))) if failure.cause == FailureCause::InvalidScript => {
             ScopeEnd::Incomplete(failure.text)
         }
-        Err(Halt::Failed((script, failure))) => {
-            let found = FailingSchedule::new(1, script, failure);
+        Err(Halt::Failed((plan, failure))) => {
+            let found = Counterexample::new(1, plan, failure);
             let subject = search.subject;
             let is_over = || subject.interruption.early_end().is_some();
-            let run = |script: &str| if is_over() { None } else { subject.run(script) };
-            ScopeEnd::Fails(found.shrunk_against_correct_servers(subject.servers, subject.interruption, &run))
+            let run = |plan: &Plan| if is_over() { None } else { subject.run(plan) };
+            ScopeEnd::Fails(found.shrunk_against_correct_servers(subject.servers, subject.interruption, &run).into())
         }
     };
     ScopeOutcome { scope: search.scope, progress, end }

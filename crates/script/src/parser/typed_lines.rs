@@ -1,6 +1,6 @@
 //! Parses `NODES: TEXT` for nodes whose own programs read the text. It is short for `type NODES "TEXT"`.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::NodeKind;
 
@@ -85,7 +85,7 @@ impl<A> LineParser<A> {
         let statement = self.read_command(&typed, outer);
         self.comment = comment.map(|at| start + at);
         let mut statement = statement?;
-        let parsed = Rc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
+        let parsed = Arc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
         parsed.is_typed_line = comment_start(text).is_none() && text == text.trim_matches(SPACES);
         Some(statement)
     }

@@ -133,14 +133,14 @@ pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
     statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.snapshot_name()).collect()
 }
 
-/// Returns the servers that a script joins.
+/// Returns the servers, and then the clients, that a script joins.
 #[must_use]
-pub fn joined_servers(statements: &[Statement]) -> Vec<NodeName> {
+pub fn joined_nodes(statements: &[Statement]) -> Vec<NodeName> {
     let mut settings = Settings::new(None, None);
     for statement in statements {
         statement.action.prepare(&mut settings);
     }
-    settings.members.into_iter().collect()
+    settings.members.into_iter().chain(settings.clients).collect()
 }
 
 /// Refuses `run` in a script for several protocols: the script is run once for each, and the program would be the same

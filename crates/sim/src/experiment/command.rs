@@ -5,7 +5,7 @@
 
 use std::any::Any;
 use std::fmt;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::StallCommand;
@@ -18,13 +18,13 @@ use crate::cluster::{NodeSpec, RequestKinds, RunError};
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
 
 /// A parsed and checked script.
-pub type Script = script::Script<Rc<dyn Command>>;
+pub type Script = script::Script<Arc<dyn Command>>;
 
 /// A parsed line of a script.
-pub type Statement = script::Statement<Rc<dyn Command>>;
+pub type Statement = script::Statement<Arc<dyn Command>>;
 
 /// A command of a script, with its arguments.
-pub trait Command: Any + fmt::Debug {
+pub trait Command: Any + fmt::Debug + Send + Sync {
     /// Returns the names and the help of the command, and where in a script it is allowed.
     fn info() -> CommandInfo
     where
@@ -62,6 +62,11 @@ pub trait Command: Any + fmt::Debug {
 
     /// Returns the time that the command lets pass, if it does nothing else.
     fn waits_for(&self) -> Option<Span> {
+        None
+    }
+
+    /// Returns the fault that the command injects, if a search must know of it.
+    fn fault(&self) -> Option<ScriptedFault> {
         None
     }
 
@@ -149,6 +154,17 @@ pub trait Command: Any + fmt::Debug {
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         None
     }
+}
+
+/// A fault in a script that a search treats specially.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptedFault {
+    /// `crash s1`, without a later point.
+    CrashNow,
+    /// `disk s1 torn`, for this server alone.
+    TornDisk(NodeName),
+    /// `duplicate * …`, for all senders and message types, and without an end.
+    DuplicateEverything,
 }
 
 /// A line that tells a search when to inject faults.

@@ -41,11 +41,12 @@ mod summary;
 mod transcript;
 
 pub use check::{
-    check, client_programs, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of,
+    check, client_programs, joined_nodes, listed_protocols, networked_program, own_program, parse_checked, seed_of,
     snapshot_names,
 };
-pub use command::{Command, ConsoleRequest, FaultMark, NodeNeeds, Script, ShownState, Statement};
+pub use command::{Command, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement};
 pub use commands::TABLE;
+pub use commands::clusters::clear_seed;
 pub use commands::run::set_threads;
 pub use commands::stalls::ThreadMode;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
@@ -60,7 +61,7 @@ pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
     run_script_with_promises,
 };
-pub use state::{ScriptFinding, UnansweredOperations};
+pub use state::{ProgramFailure, ScriptFinding, UnansweredOperations};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

@@ -28,7 +28,7 @@ pub use hints::{Hints, certificate_hint};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
-pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ScriptFinding};
+pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ProgramFailure, ScriptFinding};
 pub use settings::{DEFAULT_SEED, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};

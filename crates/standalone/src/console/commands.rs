@@ -4,7 +4,7 @@
 //! own links, and only in both directions.
 
 use std::collections::BTreeSet;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_console::{Typing, complete_with, help_topic};
 use splitbrain_core::base::input_text::typed;
@@ -54,7 +54,7 @@ pub enum ConsoleCommand {
 
 /// Parses the lines of one console.
 pub struct ConsoleReader {
-    parser: ConsoleParser<Rc<dyn Command>>,
+    parser: ConsoleParser<Arc<dyn Command>>,
     node: NodeName,
     servers: BTreeSet<NodeName>,
     keys: UsedKeys,

@@ -3,14 +3,14 @@
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use clap::builder::PossibleValuesParser;
-use clap::{Args, Subcommand, ValueEnum};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, Subcommand};
 use splitbrain_core::base::{Shard, limits, whole_number};
 use splitbrain_core::gateway::GATEWAYS;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
-use splitbrain_explore::{ProgramFaults, SeedRange};
+use splitbrain_explore::{FaultKind, FaultKinds, SeedRange, ServersUnderTest};
 use splitbrain_process::TimeMode;
-use splitbrain_protocols::Protocol;
+use splitbrain_protocols::{Protocol, raft};
 
 use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, time_modes, workloads};
 
@@ -55,13 +55,8 @@ pub struct ExploreArguments {
     /// after the script's `workload` command, or else at the end of the script.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
-    /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also
-    /// pauses, kills and restarts servers. `resets` resets TCP connections. `power` crashes one or all servers as in a
-    /// power failure, so that unsynced writes are lost, and slows down disks. `threads` holds single threads at locks
-    /// and syscalls, to find races. `resets`, `power` and `threads` are not part of `all`.
-    /// Separate several kinds with commas: `all,power`.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "all", conflicts_with_all = ["protocol", "plant"])]
-    pub faults: Vec<FaultsOf>,
+    #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
+    pub faults: Vec<&'static FaultKind>,
     /// Number of servers to start with the --run command [default: 3].
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
@@ -120,36 +115,34 @@ impl ExploreArguments {
         (self.servers.unwrap_or(3), self.workload.as_deref().unwrap_or("lin-kv"))
     }
 
-    /// Returns the kinds of faults that `--faults` names.
-    pub fn program_faults(&self) -> ProgramFaults {
-        let [all, network, resets, power, threads] =
-            [FaultsOf::All, FaultsOf::Network, FaultsOf::Resets, FaultsOf::Power, FaultsOf::Threads]
-                .map(|kind| self.faults.contains(&kind));
-        ProgramFaults { network: all || network, processes: all, resets, power, threads }
-    }
-
     /// Returns the shortest value of `--faults` with the same meaning, or `None` for the default.
     pub fn faults_value(&self) -> Option<String> {
-        Some(value_of_faults(self.program_faults())).filter(|value| value != "all")
+        let kinds = FaultKinds::of(&self.faults);
+        if kinds == FaultKinds::default() { None } else { Some(kinds.to_string()) }
     }
 
-    /// Returns the bug that `--plant` names.
-    pub fn bug(&self) -> Option<&'static PlantedBug> {
-        PlantedBug::named(self.plant.as_ref()?.as_ref()?)
+    /// Returns the servers that `--plant` or `--protocol` names.
+    pub fn built_in_servers(&self) -> ServersUnderTest {
+        match self.plant.as_ref().and_then(|name| PlantedBug::named(name.as_ref()?)) {
+            Some(bug) => bug.into(),
+            None => self.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL).into(),
+        }
+    }
+
+    pub fn jobs(&self) -> usize {
+        self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
     }
 }
 
-/// Returns the shortest value of `--faults` that selects these kinds.
-pub fn value_of_faults(ProgramFaults { network, processes, resets, power, threads }: ProgramFaults) -> String {
-    let kinds = [
-        ("all", processes),
-        ("network", network && !processes),
-        ("resets", resets),
-        ("power", power),
-        ("threads", threads),
-    ];
-    let kinds: Vec<_> = kinds.into_iter().filter_map(|(name, is_on)| is_on.then_some(name)).collect();
-    kinds.join(",")
+fn faults_help() -> String {
+    format!(
+        "Kinds of faults to inject when --run or --script is given. {} Separate several kinds with commas: `all,power`",
+        FaultKind::help()
+    )
+}
+
+fn fault_kinds() -> impl TypedValueParser<Value = &'static FaultKind> {
+    PossibleValuesParser::new(FaultKind::names()).map(|name| FaultKind::named(&name).expect("a possible value"))
 }
 
 #[derive(Subcommand)]
@@ -176,16 +169,6 @@ pub struct MergeArguments {
 
 /// The default folder of found scripts.
 pub(super) const FOUND: &str = "scripts/found";
-
-/// What has faults in schedules for a program.
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum FaultsOf {
-    All,
-    Network,
-    Resets,
-    Power,
-    Threads,
-}
 
 /// Parses a range of schedule numbers, both ends included.
 fn seeds(text: &str) -> Result<SeedRange, String> {

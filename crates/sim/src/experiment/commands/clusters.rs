@@ -1,5 +1,8 @@
 //! `cluster`: starts a whole cluster at once.
 
+use std::any::Any;
+use std::sync::Arc;
+
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_protocols::Protocol;
@@ -17,6 +20,7 @@ use crate::experiment::state::{Experiment, Settings};
 arguments! {
     /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=chain|index] [prevote=on|off]
     /// [within TIME]`
+    #[derive(Clone)]
     pub struct Cluster {
         servers: NewServers => key_and_name("servers", "N"),
         clients: Option<NewClients> => key_and_name("clients", "M"),
@@ -48,6 +52,17 @@ impl Choices for PreVoteModeChoice {
     fn choices() -> Vec<Choice<Self::Chosen>> {
         vec![Choice::word("on", PreVoteMode::On), Choice::word("off", PreVoteMode::Off)]
     }
+}
+
+/// Removes the option `seed` of a `cluster` statement, from both its action and its text.
+///
+/// # Panics
+/// If the statement is another command.
+pub fn clear_seed(statement: &mut Statement) {
+    let action: &dyn Any = &*statement.action;
+    let cluster = action.downcast_ref::<Cluster>().expect("only `cluster` has the option `seed`").clone();
+    statement.action = Arc::new(Cluster { seed: None, ..cluster });
+    statement.set_option("seed", None);
 }
 
 impl Command for Cluster {

@@ -12,7 +12,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{CrashAtCall, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, ScriptedFault, Statement};
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
@@ -153,6 +153,10 @@ impl Command for Crash {
                 .label("the server must be known before the run begins")
                 .help("for a role or several servers, use `after N calls`"),
         )
+    }
+
+    fn fault(&self) -> Option<ScriptedFault> {
+        self.point.is_none().then_some(ScriptedFault::CrashNow)
     }
 }
 

@@ -5,11 +5,11 @@ use splitbrain_core::fault::{DiskAccess, DiskFault};
 use splitbrain_core::wire::program_disk::FilePattern;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, Diagnostic, Duration, Number, Servers, SourceSpan, Text, arguments,
+    Choice, Choices, CommandInfo, Diagnostic, Duration, Number, Servers, SourceSpan, Target, Text, arguments,
 };
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, ScriptedFault, Statement};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 
@@ -133,6 +133,13 @@ impl Command for Disk {
                 .label("in this command")
                 .help("write a path such as \"wal/*.log\", without `{data}`, `..` or a leading `/`"),
         )
+    }
+
+    fn fault(&self) -> Option<ScriptedFault> {
+        match (&self.servers[..], self.fault) {
+            ([Target::Node(server)], DiskFault::Torn) => Some(ScriptedFault::TornDisk(server.name)),
+            _ => None,
+        }
     }
 }
 

@@ -2,10 +2,10 @@
 
 use splitbrain_core::fault::{Chance, FaultRule, FilterAction, LinkFault, MessageFilter};
 use splitbrain_core::wording::UnchangedLink;
-use splitbrain_script::{AllMessages, CommandInfo, Duration, MessageSelector, Percent, arguments};
+use splitbrain_script::{AllMessages, CommandInfo, Duration, LinkEnd, MessageSelector, Percent, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, ScriptedFault, Statement};
 use crate::experiment::commands::links::change_links;
 use crate::experiment::state::Experiment;
 
@@ -202,6 +202,11 @@ impl Command for Duplicate {
         let fault =
             LinkFault::Duplicate { chance: Chance { millionths: self.percent }, lag: self.time.unwrap_or_default() };
         set_random_fault(experiment, statement, &self.messages, "duplicates", fault)
+    }
+
+    fn fault(&self) -> Option<ScriptedFault> {
+        let MessageSelector { next: None, kind: None, links } = &self.messages else { return None };
+        (links.from == LinkEnd::All).then_some(ScriptedFault::DuplicateEverything)
     }
 }
 

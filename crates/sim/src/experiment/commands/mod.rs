@@ -3,7 +3,7 @@
 //! To add a command, declare its type in the file of its subject, and add it to [`TABLE`].
 
 mod clients;
-mod clusters;
+pub(super) mod clusters;
 pub(super) mod concurrency;
 mod connections;
 mod consensus;

@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeName, OutsideService};
@@ -11,8 +12,8 @@ use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{
-    ArgumentPosition, Choice, Choices, CommandInfo, CommandLine, Consoles, Diagnostic, LineReader, OutsideServices,
-    Port, SourceSpan, Text, Variables, arguments,
+    Choice, Choices, CommandInfo, CommandLine, Consoles, Diagnostic, LineReader, OutsideServices, Port, SourceSpan,
+    Text, Variables, arguments,
 };
 
 use crate::cluster::{
@@ -277,13 +278,12 @@ impl Command for RunProgram {
 pub fn set_threads(statement: &mut Statement, mode: ThreadMode) {
     let action: &dyn Any = &*statement.action;
     let run = action.downcast_ref::<RunProgram>().expect("only `run` has the option `threads`").clone();
-    statement.action = Rc::new(RunProgram { threads: Some(mode), ..run });
-    let index = statement.command.parameters.iter().position(|it| it.place == ArgumentPosition::Key("threads"));
-    statement.arguments[index.expect("`run` has this option")] = Some(mode.word().to_owned());
+    statement.action = Arc::new(RunProgram { threads: Some(mode), ..run });
+    statement.set_option("threads", Some(mode.word()));
 }
 
 /// Returns who reads lines such as `s1: TEXT` after a command, if it changes that.
-pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Rc<dyn Command>>) -> Option<Consoles> {
+pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Arc<dyn Command>>) -> Option<Consoles> {
     if command.name != RUN {
         return None;
     }

@@ -1,7 +1,6 @@
 //! The table of all commands, from which the parser, the help, completion and suggestions for typos are made.
 
-use std::rc::Rc;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
@@ -13,7 +12,7 @@ use super::{
 use crate::experiment::command::Command;
 
 /// All commands, in the order of the reference.
-pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
+pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
     Table::new(vec![
         entry::<settings::ChooseProtocols>(Topic::Start),
         entry::<settings::SetSeed>(Topic::Start),
@@ -92,9 +91,9 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
 });
 
 /// Returns the table entry of a command that belongs to `topic`.
-fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Rc<dyn Command>> {
+fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Arc<dyn Command>> {
     Entry::of::<C>(CommandInfo { topic, ..C::info() }, |reader| {
-        C::read(reader).map(|command| Rc::new(command) as Rc<dyn Command>)
+        C::read(reader).map(|command| Arc::new(command) as Arc<dyn Command>)
     })
 }
 

@@ -85,6 +85,9 @@ pub struct ScriptFinding {
     pub check: String,
     /// The kind of the finding.
     pub kind: FailureKind,
+    /// What has happened to a program, if that is the finding.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<ProgramFailure>,
     /// The frozen name of what is broken, which a search reports as the kind of its flaw.
     pub identifier: String,
     /// Why requests seem to have no answers, if the programs have shown that.
@@ -98,6 +101,15 @@ pub struct ScriptFinding {
     /// The [summary](Problem::summary) of the first problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
+}
+
+/// A failure of a program with a network. Traces are frozen, and have these as [`FailureKind::Command`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProgramFailure {
+    /// It has exited unexpectedly.
+    Exited,
+    /// It has not become ready.
+    NotReady,
 }
 
 /// A failure that is about to be reported.
@@ -304,7 +316,12 @@ impl Experiment {
         if self.cluster.has_crashed_early() && !is_never_excused {
             return self.fail_as_expected(&frozen);
         }
-        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] })
+        let program = match failure {
+            CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
+            CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
+            _ => None,
+        };
+        self.record_finding(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
     }
 
     /// [Reports](Self::report_finding) a finding that consists of one problem.
@@ -320,6 +337,10 @@ impl Experiment {
 
     /// [Reports](Self::report_finding) a finding of any kind.
     pub fn report(&mut self, report: FailureReport<'_>) -> Result<(), RunError> {
+        self.record_finding(report, None)
+    }
+
+    fn record_finding(&mut self, report: FailureReport<'_>, program: Option<ProgramFailure>) -> Result<(), RunError> {
         let FailureReport { check, kind, text, frozen, problems } = report;
         let certificate_error = self.node_commands.take_certificate_error();
         if self.expects_failure() {
@@ -333,8 +354,17 @@ impl Experiment {
         let (check, first) = (check.to_owned(), first.to_owned());
         let summary = problems.first().and_then(|problem| problem.summary.clone());
         let identifier = identifier_of(&frozen);
-        let finding =
-            ScriptFinding { check, kind: kind.clone(), identifier, cause, line, text: first, evidence, summary };
+        let finding = ScriptFinding {
+            check,
+            kind: kind.clone(),
+            program,
+            identifier,
+            cause,
+            line,
+            text: first,
+            evidence,
+            summary,
+        };
         self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding {
             line,

@@ -1,0 +1,219 @@
+//! A script as a value: typed lines with their origin, and the windows in which a search may add faults.
+//!
+//! A user's script is compiled once. Searches, shrinkers and `master crashes` then edit copies of its plan. A plan is
+//! executed through the text that it prints, so a saved script repeats its run; no decision depends on that text.
+
+pub mod recovery;
+#[cfg(test)]
+mod tests;
+pub mod windows;
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display, Formatter};
+use std::ops::RangeBounds;
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::StallCommand;
+use splitbrain_script::Phase;
+use splitbrain_sim::experiment::{Script, Statement, ThreadMode, clear_seed, seed_of, set_threads};
+
+use crate::action::{Action, SetupAction, UserCommand, WorkloadSetup};
+use crate::plan::windows::FaultWindow;
+
+/// The lines of a script. Displayed, it is that script.
+#[derive(Clone, Debug, Default)]
+pub struct Plan {
+    /// If the plan was compiled, the first line is `seed`, and no other sets the seed.
+    pub lines: Vec<PlanLine>,
+    /// The windows that are still to be [filled](Self::with_faults), in order. They refer to lines by index.
+    pub(crate) windows: Vec<FaultWindow>,
+}
+
+/// A command, and why the plan has it.
+#[derive(Clone, Debug)]
+pub struct PlanLine {
+    pub(crate) origin: Origin,
+    pub(crate) action: Action,
+}
+
+/// Why a plan has a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// The user's script or command line asks for it. Shrinking never removes it.
+    User,
+    /// The search has chosen it: a fault, its end, or a wait. Schedules of state machines have no other origin.
+    Fault,
+    /// It heals the faults of a window, and is derived from them.
+    Recovery,
+}
+
+impl PlanLine {
+    pub(crate) fn user(action: impl Into<Action>) -> Self {
+        Self { origin: Origin::User, action: action.into() }
+    }
+
+    /// Returns a line that a search adds.
+    pub fn fault(action: impl Into<Action>) -> Self {
+        Self { origin: Origin::Fault, action: action.into() }
+    }
+
+    /// Returns the statement, if the line is from the user's script.
+    #[must_use]
+    pub fn statement(&self) -> Option<&Statement> {
+        if let Action::User(UserCommand(statement)) = &self.action { Some(statement) } else { None }
+    }
+
+    pub(crate) fn is_run(&self) -> bool {
+        self.statement().is_some_and(|statement| statement.action.node_spec().is_some())
+    }
+
+    /// Returns the option `threads` of a `run` line.
+    pub(crate) fn threads(&self) -> Option<ThreadMode> {
+        let threads = self.statement()?.action.node_spec()?.options.threads?;
+        Some(if threads.is_random { ThreadMode::Random } else { ThreadMode::Scripted })
+    }
+
+    fn set_threads(&mut self, mode: ThreadMode) {
+        let Action::User(UserCommand(statement)) = &mut self.action else { panic!("`{self}` is not a `run` line") };
+        set_threads(statement, mode);
+    }
+}
+
+impl Plan {
+    /// Compiles a script. The plan has no fault windows yet.
+    #[must_use]
+    pub fn compile(script: &Script) -> Self {
+        let mut lines = vec![PlanLine::user(SetupAction::Seed(seed_of(&script.statements)))];
+        for mut statement in script.statements.iter().cloned() {
+            if statement.action.seed().is_some() {
+                if statement.command.phase == Phase::Setting {
+                    continue;
+                }
+                clear_seed(&mut statement);
+            }
+            lines.push(PlanLine::user(Action::User(UserCommand(statement))));
+        }
+        lines.into_iter().collect()
+    }
+
+    /// Returns a compiled plan with another seed.
+    #[must_use]
+    pub fn with_seed(&self, seed: u64) -> Self {
+        let mut plan = self.clone();
+        plan.lines[0] = PlanLine::user(SetupAction::Seed(seed));
+        plan
+    }
+
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
+        self.lines.iter().map(|line| &line.action)
+    }
+
+    /// Returns the user's statements in a range of lines.
+    pub(crate) fn statements(&self, range: impl RangeBounds<usize>) -> Vec<Statement> {
+        let lines = &self.lines[(range.start_bound().cloned(), range.end_bound().cloned())];
+        lines.iter().filter_map(PlanLine::statement).cloned().collect()
+    }
+
+    /// Returns whether a line has this command.
+    #[must_use]
+    pub fn has_command(&self, name: &str) -> bool {
+        self.actions().any(|action| action.command() == name)
+    }
+
+    /// Returns the workload that the search adds if the user has no script.
+    pub(crate) fn generated_workload(&self) -> Option<&WorkloadSetup> {
+        self.actions().find_map(|action| match action {
+            Action::Setup(SetupAction::Workload(workload)) => Some(workload),
+            _ => None,
+        })
+    }
+
+    /// Replaces the generated line that has the same command.
+    pub(crate) fn replace_setup(&mut self, setup: &SetupAction) {
+        for line in &mut self.lines {
+            if let Action::Setup(old) = &mut line.action
+                && old.command() == setup.command()
+            {
+                old.clone_from(setup);
+            }
+        }
+    }
+
+    /// Sets the option `threads` on each `run` line that lacks it.
+    pub(crate) fn set_default_threads(&mut self, mode: ThreadMode) {
+        for line in &mut self.lines {
+            if line.is_run() && line.threads().is_none() {
+                line.set_threads(mode);
+            }
+        }
+    }
+
+    pub(crate) fn has_random_stalls(&self) -> bool {
+        self.lines.iter().any(|line| line.threads() == Some(ThreadMode::Random))
+    }
+
+    /// Returns for each node how many `run` lines precede its first start. The last of them has its program.
+    pub(crate) fn run_numbers(&self) -> BTreeMap<NodeName, usize> {
+        let (mut numbers, mut runs) = (BTreeMap::new(), 0);
+        for line in &self.lines {
+            runs += usize::from(line.is_run());
+            for node in line.action.joined_nodes() {
+                numbers.entry(node).or_insert(runs);
+            }
+        }
+        numbers
+    }
+
+    /// Returns a filled plan with these stalls in place of its random ones. Each follows the `run` line of its node.
+    pub(crate) fn with_stalls(&self, stalls: &[StallCommand], run_numbers: &BTreeMap<NodeName, usize>) -> Self {
+        let (mut lines, mut runs) = (Vec::new(), 0);
+        for mut line in self.lines.iter().cloned() {
+            runs += usize::from(line.is_run());
+            if line.threads() != Some(ThreadMode::Random) {
+                lines.push(line);
+                continue;
+            }
+            line.set_threads(ThreadMode::Scripted);
+            lines.push(line);
+            for stall in stalls.iter().filter(|stall| run_numbers.get(&stall.node) == Some(&runs)) {
+                lines.push(PlanLine::fault(SetupAction::Stall(Box::new(stall.clone()))));
+            }
+        }
+        lines.into_iter().collect()
+    }
+}
+
+/// Returns whether a statement, or one nested in it, can fail a run of a search. A snapshot cannot, because a search
+/// has no golden files. In a `nemesis` period, `exec` is load and may fail.
+#[must_use]
+pub fn is_check(statement: &Statement, is_in_period: bool) -> bool {
+    statement.and_nested().any(|statement| {
+        let is_compared = statement.command.is_check && statement.action.snapshot_name().is_none();
+        is_compared || statement.command.must_succeed || is_exec(statement) && !is_in_period
+    })
+}
+
+fn is_exec(statement: &Statement) -> bool {
+    statement.command.phase == Phase::Operation && statement.action.operation().is_none()
+}
+
+impl FromIterator<PlanLine> for Plan {
+    fn from_iter<I: IntoIterator<Item = PlanLine>>(lines: I) -> Self {
+        Self { lines: Vec::from_iter(lines), windows: Vec::new() }
+    }
+}
+
+impl Display for Plan {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        for line in &self.lines {
+            writeln!(f, "{line}")?;
+        }
+        Ok(())
+    }
+}
+
+impl Display for PlanLine {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        self.action.fmt(f)
+    }
+}

@@ -1,0 +1,109 @@
+//! Checks where a plan has its windows, and what its edits print.
+
+use splitbrain_core::base::{Span, Time};
+
+use super::windows::WindowKind;
+use super::*;
+use crate::run::live::parse_schedule;
+
+const CLUSTER: &str = "cluster servers=2 clients=1\n";
+
+fn compiled(script: &str) -> Plan {
+    Plan::compile(&parse_schedule(script, None).unwrap())
+}
+
+fn with_windows(lines: &str) -> Plan {
+    compiled(&format!("{CLUSTER}{lines}")).with_windows().unwrap()
+}
+
+fn filled(lines: &str, faults: &[(usize, &str)]) -> Plan {
+    with_windows(lines).with_faults(&faults.iter().map(|(slot, lines)| (*slot, Action::parse_script(lines))).collect())
+}
+
+#[test]
+fn only_the_first_line_sets_the_seed() {
+    for script in ["seed 7\ncluster servers=1\n", "cluster seed=7 servers=1\n", "cluster: {servers: 1, seed: 7}\n"] {
+        let plan = compiled(script);
+        assert_eq!(plan.to_string(), "seed 7\ncluster servers=1\n");
+        assert_eq!(plan.lines[1].statement().unwrap().action.seed(), None);
+    }
+}
+
+#[test]
+fn a_window_is_marked_or_follows_the_workload_or_the_script() {
+    for (lines, kind, position, seconds) in [
+        ("wait 1s\nexit\n", WindowKind::Default, 3, 10),
+        ("workload lin-kv time=20s\njoinServer 3\nwait 1s\njoinServer 4\n", WindowKind::Workload, 4, 14),
+        ("workload lin-kv time=4s\n", WindowKind::Workload, 3, 1),
+        ("workload lin-kv\nnemesis for 2s\n", WindowKind::Period, 4, 2),
+    ] {
+        let plan = with_windows(lines);
+        let slot = plan.first_slot();
+        assert_eq!(
+            (plan.windows[0].kind, slot.position, slot.time),
+            (kind, position, Span::seconds(seconds)),
+            "{lines}"
+        );
+    }
+}
+
+#[test]
+fn a_period_keeps_the_lines_and_the_time_of_the_user() {
+    let period = "nemesis begin\nwait 1s\nwait 1s\npause s1\npar\nput c1 x 1\nend\nnemesis end\nwait 3s\n";
+    assert_eq!(
+        filled(period, &[(3, "wait 10ms\nkill s2"), (7, "cut s1 s2")]).to_string(),
+        format!(
+            "seed 1\n{CLUSTER}nemesis begin\nwait 10ms\nkill s2\nwait 1990ms\npause s1\npar\nput c1 x 1\nend\n\
+             cut s1 s2\nnetwork reset\nrestart all\nnemesis end\nwait 3s\n"
+        )
+    );
+}
+
+#[test]
+fn each_period_heals_its_own_faults() {
+    assert_eq!(
+        filled("nemesis for 1s\nnemesis for 3s\n", &[(3, "kill s1"), (5, "wait 4s\npause s2")]).to_string(),
+        format!(
+            "seed 1\n{CLUSTER}nemesis begin\nkill s1\nwait 1s\nnetwork reset\nrestart all\nnemesis end\n\
+             nemesis begin\nwait 4s\npause s2\nnetwork reset\nresume all\nnemesis end\n"
+        )
+    );
+}
+
+#[test]
+fn a_fault_is_not_confused_with_an_equal_line_of_the_user() {
+    let faults = "wait 1s\npause s1\nresume s1";
+    let plan = filled("nemesis begin\nwait 1s\npause s1\nnemesis end\n", &[(3, faults)]);
+    assert_eq!(plan.faults(), [(3, Action::parse_script(faults))].into());
+}
+
+#[test]
+fn a_check_must_be_able_to_see_the_faults() {
+    for (lines, expected) in [
+        ("nemesis for 1s\nsnapshot state", false),
+        ("nemesis for 1s\nexpect alive s1", true),
+        ("nemesis for 1s\nexec s1 \"a\"", true),
+        ("nemesis begin\nexec s1 \"a\"\nnemesis end", false),
+        ("exec s1 \"a\"", false),
+        ("async a = exec s1 \"a\"", true),
+    ] {
+        let plan = compiled(&format!("run \"a\" network=ip\n{CLUSTER}{lines}")).with_windows().unwrap();
+        assert_eq!(plan.has_check_from(plan.first_slot().position), expected, "{lines}");
+    }
+}
+
+#[test]
+fn each_stall_follows_the_run_line_of_its_node() {
+    let mut plan =
+        compiled("run \"a\" threads=random network=ip\njoinServer 1\nrun \"b threads=random\"\njoinServer 2\n");
+    plan.set_default_threads(ThreadMode::Random);
+    let stalls = [2, 1].map(NodeName::server).map(|node| {
+        let place = "f".to_owned();
+        StallCommand { node, after: Time(0), place, hit: 1, duration: Span(1), incarnation: None, code: None }
+    });
+    assert_eq!(
+        plan.with_stalls(&stalls, &plan.run_numbers()).to_string(),
+        "seed 1\nrun \"a\" network=ip threads=scripted\nstall s1 for 1us at \"f\"\njoinServer 1\n\
+         run \"b threads=random\" threads=scripted\nstall s2 for 1us at \"f\"\njoinServer 2\n"
+    );
+}

@@ -1,0 +1,324 @@
+//! Executes one script, or the lines that a driver chooses, and returns the failure of the run.
+
+pub mod failure;
+pub mod gaps;
+mod headline;
+pub mod live;
+pub mod panics;
+pub mod server_invariant;
+pub mod states;
+pub mod tally;
+pub mod traffic;
+
+use std::collections::BTreeSet;
+use std::{fmt, io};
+
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::{InMemory, Interruption, ProtocolError, RunError, Spawner};
+use splitbrain_sim::experiment::{
+    OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
+};
+
+use crate::plan::Plan;
+use crate::planted::PlantedBug;
+use crate::run::failure::{FailureCause, FirstFailure, KIND_PANIC, RunFailure};
+use crate::run::gaps::SearchGap;
+use crate::run::headline::HeadlineRecorder;
+use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
+use crate::run::panics::catch_quietly;
+use crate::run::states::{StateCode, StateObserver};
+use crate::run::tally::{AssertionTally, Tally};
+use crate::run::traffic::TrafficObserver;
+use crate::switches::SearchSwitches;
+
+/// The state machines to explore, either as they are or with a planted bug.
+#[derive(Clone, Copy)]
+pub struct ServersUnderTest {
+    /// The protocol of the servers.
+    pub protocol: &'static Protocol,
+    /// The planted bug, if there is one.
+    pub bug: Option<&'static PlantedBug>,
+    /// The faults that the servers must survive, and the checks that they must pass.
+    pub switches: SearchSwitches,
+}
+
+impl fmt::Debug for ServersUnderTest {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("ServersUnderTest").field(self.protocol).finish()
+    }
+}
+
+impl From<&'static Protocol> for ServersUnderTest {
+    fn from(protocol: &'static Protocol) -> Self {
+        Self { protocol, bug: None, switches: SearchSwitches::whole() }
+    }
+}
+
+impl From<&'static PlantedBug> for ServersUnderTest {
+    fn from(bug: &'static PlantedBug) -> Self {
+        Self { protocol: &bug.protocol, bug: Some(bug), switches: SearchSwitches::whole() }
+    }
+}
+
+impl ServersUnderTest {
+    /// Returns the options for one run on the nodes that `spawner` starts, with the planted bug if there is one.
+    pub fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
+        let correct: Box<dyn Spawner> = Box::new(spawner);
+        let spawner = match self.bug {
+            Some(bug) => (bug.wrap)(correct),
+            None => correct,
+        };
+        RunConfig {
+            protocol: Some(self.protocol),
+            switches: self.switches,
+            on_finding: OnFinding::SkipRest,
+            spawner,
+            interruption,
+        }
+    }
+}
+
+/// The result of executing a schedule.
+#[derive(Clone, Debug, Default)]
+pub struct ScheduleOutcome {
+    /// The lines that were executed. They repeat the run.
+    pub plan: Plan,
+    /// What is wrong with the run, if anything is.
+    pub failure: Option<RunFailure>,
+    /// How many steps the nodes took.
+    pub steps: u64,
+    /// The abstract states that the servers have reached.
+    pub states: BTreeSet<StateCode>,
+    /// What has happened in the run.
+    pub tally: Tally,
+    /// What the run could not test. A search adds it to the tally, with the seed.
+    pub gaps: Vec<SearchGap>,
+    /// Whether a program ran in real time, so that the run may not repeat.
+    pub uses_wall_clock: bool,
+    /// Whether `--faults power` applies to the servers of a program.
+    pub supports_power_loss: bool,
+    /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
+    /// was the cause.
+    pub is_supervised_timeout: bool,
+}
+
+/// The outcome if a file or process of this machine has failed.
+impl From<SystemError> for ScheduleOutcome {
+    fn from(error: SystemError) -> Self {
+        let failure = RunFailure::new(FailureCause::Environment, Verdict::Environment.name(), error.to_string());
+        Self { failure: Some(failure), ..Self::default() }
+    }
+}
+
+const NOTHING_TO_CHECK: &str =
+    "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
+
+/// The options for executing a script.
+pub struct RunConfig<'i> {
+    /// The protocol of the servers, if the script does not name it.
+    pub protocol: Option<&'static Protocol>,
+    /// The faults that schedules may have, and the checks of `verify all`.
+    pub switches: SearchSwitches,
+    /// Whether the script continues after a failed check.
+    pub on_finding: OnFinding,
+    /// Starts the nodes, in memory or as processes.
+    pub spawner: Box<dyn Spawner>,
+    /// Ends the run early, at a signal or a time limit.
+    pub interruption: &'i Interruption,
+}
+
+/// A function that chooses the lines of a run while it runs.
+pub type Driver<'d> = dyn FnMut(&mut LiveRun) -> Result<(), RunEnd> + 'd;
+
+impl RunConfig<'_> {
+    fn options(self) -> RunOptions {
+        RunOptions {
+            seed: None,
+            protocol: self.protocol,
+            form: OutputForm::Plain,
+            snapshots: SnapshotOutput::Printed,
+            on_finding: self.on_finding,
+            spawner: self.spawner,
+            interruption: self.interruption.clone(),
+            out: Sink::new("standard output", io::sink()),
+            err: Sink::new("standard error", io::sink()),
+        }
+    }
+
+    /// Executes a script. A script with an error is a failure too, because it would prove nothing.
+    pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
+        let RunConfig { protocol, switches, interruption, .. } = self;
+        let script = match parse_schedule(text, protocol) {
+            Ok(script) => script,
+            Err(errors) => return Replay::failed(RunFailure::invalid_script(errors)),
+        };
+        let (recorder, mut has_passed) = (HeadlineRecorder::attach(&mut observers), false);
+        let failure = catching_panics(protocol, || {
+            let outcome = run_script_with_promises(&script, self.options(), observers, switches.promises());
+            has_passed = outcome.verdict == Verdict::Passed;
+            failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption)
+        });
+        Replay { failure, has_passed }
+    }
+
+    /// Executes the lines that `driver` chooses.
+    pub fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+        let RunConfig { protocol, switches, interruption, .. } = self;
+        // In memory a recorder would slow down the search, and findings are soon executed again with one.
+        let recorder = protocol.is_none().then(|| HeadlineRecorder::attach(&mut observers));
+        let mut runner = Runner::new(self.options(), SCRIPT_NAME);
+        runner.set_promises(switches.promises());
+        for observer in observers {
+            runner.add_observer(observer);
+        }
+        let mut run = LiveRun::new(runner, protocol);
+        let mut end = Ok(());
+        let panic = catching_panics(protocol, || {
+            end = driver(&mut run);
+            None
+        });
+        let LiveRun { mut runner, plan, early_judgments, supports_power_loss, may_flood, .. } = run;
+        let mut is_supervised_timeout = false;
+        let finish = || {
+            let result = match end {
+                Ok(()) => runner.end(),
+                // Only processes that are shut down can be used again.
+                Err(RunEnd::Abandoned) if protocol.is_none() => runner.shut_down(),
+                Err(RunEnd::Finding | RunEnd::Abandoned) => Ok(()),
+                Err(RunEnd::Error(error)) => Err(error),
+                Err(RunEnd::Invalid(text)) => return Some(RunFailure::invalid_script(text)),
+            };
+            if let Err(RunError::Node(failure)) = &result {
+                let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
+                is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
+            }
+            failure_of(&runner.outcome(result), recorder.as_ref(), may_flood, interruption)
+        };
+        let failure = panic.or_else(|| catching_panics(protocol, finish));
+        let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
+        let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
+        let assertions = &runner.cluster().assertions;
+        let is_unjudged = failure.is_none() && runner.judgments() == early_judgments && !assertions.can_fail();
+        let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
+        // With state machines the search also chooses the operations, so a user has no remedy.
+        if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
+            gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
+        }
+        let unjudged = u64::from(is_unjudged);
+        let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
+        let assertions =
+            assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
+        let tally = Tally { checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
+        ScheduleOutcome {
+            plan,
+            failure,
+            steps,
+            tally,
+            gaps,
+            uses_wall_clock,
+            supports_power_loss,
+            is_supervised_timeout,
+            ..ScheduleOutcome::default()
+        }
+    }
+
+    /// Executes a random schedule, whose lines `driver` chooses.
+    pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
+        let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
+        let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
+        let mut has_disks = false;
+        let mut drive = |run: &mut LiveRun| {
+            let end = driver(run, traffic.clone());
+            let cluster = run.cluster();
+            has_disks = cluster.node_names().iter().any(|node| cluster.has_program_disk(*node));
+            end
+        };
+        let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
+        if has_disks {
+            outcome.gaps.extend(traffic.gap_of_disks().map(SearchGap::from));
+        }
+        // In real time, packets are not events.
+        if !outcome.uses_wall_clock {
+            outcome.gaps.extend(traffic.gap().map(SearchGap::from));
+        }
+        let Tally { messages, events, .. } = traffic.tally();
+        let tally = Tally { messages, events, ..outcome.tally };
+        ScheduleOutcome { tally, states: states.take(), ..outcome }
+    }
+}
+
+/// A function that lets a nemesis choose the lines of a run, by its traffic.
+type RandomDriver<'d> = dyn Fn(&mut LiveRun, TrafficObserver) -> Result<(), RunEnd> + 'd;
+
+/// The result of executing a script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Replay {
+    /// What is wrong with the run, if anything is.
+    pub failure: Option<RunFailure>,
+    /// Whether the run has passed. One without a failure may be undecided.
+    pub has_passed: bool,
+}
+
+impl Replay {
+    fn failed(failure: RunFailure) -> Self {
+        Self { failure: Some(failure), has_passed: false }
+    }
+}
+
+/// Returns the failure of a run, unless the servers are not to blame.
+fn failure_of(
+    outcome: &ScriptOutcome,
+    recorder: Option<&HeadlineRecorder>,
+    may_flood: bool,
+    interruption: &Interruption,
+) -> Option<RunFailure> {
+    // If a time limit ended the run early, it has reached no limit of its own.
+    let is_excused = outcome.verdict == Verdict::Undecided && (may_flood || interruption.early_end().is_some());
+    if is_excused { None } else { RunFailure::of(outcome, recorder) }
+}
+
+/// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
+fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<RunFailure>) -> Option<RunFailure> {
+    catch_quietly(run).unwrap_or_else(|text| {
+        let who = if protocol.is_some() { "a server" } else { "splitbrain" };
+        Some(RunFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {text}")))
+    })
+}
+
+/// A function that may return an observer of a run, which records the first failure that it finds in the servers. Such
+/// an observer finds the cause, and the script only its consequences.
+pub type Watch<'w> = dyn Fn(&FirstFailure) -> Option<Box<dyn Observer>> + 'w;
+
+/// Executes a script with servers in memory.
+#[must_use]
+pub fn run_schedule(text: &str, servers: impl Into<ServersUnderTest>, interruption: &Interruption) -> Replay {
+    run_watched_schedule(text, servers, interruption, &|_| None)
+}
+
+/// Executes a script with servers in memory, and with an observer of them.
+#[must_use]
+pub fn run_watched_schedule(
+    text: &str,
+    servers: impl Into<ServersUnderTest>,
+    interruption: &Interruption,
+    watch: &Watch<'_>,
+) -> Replay {
+    let seen = FirstFailure::default();
+    let replay = servers.into().config(InMemory, interruption).run_script(text, Vec::from_iter(watch(&seen)));
+    seen.take().map(RunFailure::from).map_or(replay, Replay::failed)
+}
+
+/// Executes the lines that `driver` chooses with servers in memory. Returns them, and the failure of the run.
+pub fn drive_schedule(
+    driver: &mut Driver<'_>,
+    servers: impl Into<ServersUnderTest>,
+    interruption: &Interruption,
+    watch: &Watch<'_>,
+) -> (Plan, Option<RunFailure>) {
+    let seen = FirstFailure::default();
+    let outcome = servers.into().config(InMemory, interruption).drive(driver, Vec::from_iter(watch(&seen)));
+    (outcome.plan, seen.take().map(RunFailure::from).or(outcome.failure))
+}

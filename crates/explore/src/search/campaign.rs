@@ -1,0 +1,250 @@
+//! A whole search as `master explore` runs it: executes the seeds, and shrinks, confirms and saves each failure.
+//!
+//! Deliberately missing: printing. The caller gets [events](CampaignEvent) and a report.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use splitbrain_core::base::SystemError;
+use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_process::Processes;
+use splitbrain_sim::cluster::Interruption;
+
+use crate::nemesis::machines::draw_schedule;
+use crate::nemesis::program::ProgramSchedule;
+use crate::run::failure::FailureCause;
+use crate::run::tally::Tally;
+use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
+use crate::search::coverage::Coverage;
+use crate::search::processes::{ProgramRunner, is_same_on_processes};
+use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart, kills_program};
+use crate::search::saving::file_name;
+use crate::search::{FinishedSchedule, ScheduleRunner, Search, search};
+use crate::shrink::Counterexample;
+use crate::shrink::repeat::FailureCount;
+
+/// The servers that a search tests.
+pub enum SearchSubject {
+    /// A built-in protocol, in memory.
+    Protocol(ServersUnderTest),
+    /// A user's program, as processes.
+    Program(ProgramSchedule),
+}
+
+/// A search, and how it is run.
+pub struct Campaign<'c> {
+    /// The servers.
+    pub subject: &'c SearchSubject,
+    /// The seeds, and what identifies the search in its report.
+    pub part: SearchedPart,
+    /// The number of threads.
+    pub jobs: usize,
+    /// The directory for failing scripts.
+    pub out: &'c Path,
+    /// A temporary directory for the files of nodes.
+    pub directory: &'c Path,
+    /// Returns what starts nodes whose files are in this directory. Each thread calls it.
+    pub processes: &'c (dyn Fn(PathBuf) -> Processes + Sync),
+    /// Ends the search early.
+    pub interruption: &'c Interruption,
+    /// Receives the events, from any thread.
+    pub notify: &'c (dyn Fn(CampaignEvent<'_>) + Sync),
+}
+
+/// Something that a user should see while a search runs.
+pub enum CampaignEvent<'e> {
+    /// A schedule has ended. The number counts the abstract states so far.
+    Tried(&'e ScheduleOutcome, u64),
+    /// A program has failed. Shrinking may take minutes, because each attempt starts its processes again.
+    Shrinking(&'e Counterexample),
+    /// A shorter plan is about to run.
+    Attempt,
+    /// A plan has passed when it was run again.
+    NotReproduced(&'e Counterexample),
+    /// The search was stopped while this seed was being shrunk.
+    PartlyShrunk(u64),
+    /// The plan of this seed behaves differently on processes than in memory.
+    DiffersOnProcesses(u64),
+    /// A plan could not be repeated on processes.
+    NotConfirmed(SystemError),
+    /// The script of this seed could not be written.
+    NotSaved(u64, SystemError),
+}
+
+/// Why a search has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum CampaignError {
+    /// The script or the options are invalid, or the program does not start.
+    #[error("{0}")]
+    Invalid(String),
+    /// A file or process of this machine has failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+/// What the schedules have reached so far.
+#[derive(Default)]
+struct Reached {
+    coverage: Coverage,
+    tally: Tally,
+    supports_power_loss: bool,
+}
+
+impl Campaign<'_> {
+    /// Runs the search. Also returns whether the servers of a program can lose power.
+    ///
+    /// # Errors
+    /// A schedule fails for a reason that is not a finding.
+    pub fn run(&self) -> Result<(SearchReport, bool), CampaignError> {
+        let reached = Mutex::new(Reached::default());
+        let (found, schedules) = search(&Search {
+            seeds: self.part.seeds,
+            jobs: self.jobs,
+            findings: self.part.findings,
+            runner: &|worker| self.schedule_runner(worker),
+            tried: &|FinishedSchedule { seed, outcome }: &FinishedSchedule| {
+                let mut reached = reached.lock().expect("no thread panics with it");
+                reached.coverage.add(*seed, &outcome.states);
+                reached.tally.add(&outcome.tally);
+                reached.supports_power_loss |= outcome.supports_power_loss;
+                (self.notify)(CampaignEvent::Tried(outcome, reached.coverage.states()));
+            },
+            keep: &|found| self.keep(found),
+            is_over: &|| self.is_over(),
+        });
+        let found = found.into_iter().collect::<Result<_, _>>()?;
+        let Reached { coverage, tally, supports_power_loss } = reached.into_inner().expect("no thread panics with it");
+        let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
+        Ok((report.with_tally(tally), supports_power_loss))
+    }
+
+    fn is_over(&self) -> bool {
+        self.interruption.early_end().is_some()
+    }
+
+    fn schedule_runner(&self, worker: usize) -> ScheduleRunner<'_> {
+        let schedule = match self.subject {
+            SearchSubject::Protocol(servers) => {
+                return Box::new(|seed| draw_schedule(seed, *servers, self.interruption, &|_| None));
+            }
+            SearchSubject::Program(schedule) => schedule,
+        };
+        match self.new_processes() {
+            Ok((directory, processes)) => {
+                let processes = if self.jobs > 1 { processes.for_worker(worker) } else { processes };
+                let mut runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
+                Box::new(move |seed| runner.draw(schedule, seed))
+            }
+            Err(error) => {
+                let outcome = ScheduleOutcome::from(error);
+                Box::new(move |_| outcome.clone())
+            }
+        }
+    }
+
+    fn new_processes(&self) -> Result<(TemporaryDirectory, Processes), SystemError> {
+        let directory = TemporaryDirectory::new_in(self.directory)
+            .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+        let processes = (self.processes)(directory.path().join("nodes"));
+        Ok((directory, processes))
+    }
+
+    fn program_runner(&self) -> Result<ProgramRunner, SystemError> {
+        let (directory, processes) = self.new_processes()?;
+        Ok(ProgramRunner::new(processes, directory, self.interruption))
+    }
+
+    /// Shrinks a schedule that has failed, and saves its script.
+    fn keep(&self, found: Counterexample) -> Result<ReportedSchedule, CampaignError> {
+        let seed = found.seed;
+        let (found, repeated) = self.shrink(found)?;
+        if self.is_over() {
+            (self.notify)(CampaignEvent::PartlyShrunk(seed));
+        }
+        let (name, plant) = match self.subject {
+            SearchSubject::Protocol(servers) => {
+                self.confirm_on_processes(&found, *servers);
+                (file_name(*servers, &found.failure.kind, seed), servers.bug.map(|bug| bug.name))
+            }
+            SearchSubject::Program(schedule) => (format!("{}-{seed}.txt", schedule.name()), None),
+        };
+        let kills_program = kills_program(&found.plan);
+        let mut reported = ReportedSchedule { repeated, kills_program, ..ReportedSchedule::new(found.into(), plant) };
+        if let Err(error) = reported.save(self.out, Path::new(&name)) {
+            (self.notify)(CampaignEvent::NotSaved(seed, error));
+        }
+        Ok(reported)
+    }
+
+    fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), CampaignError> {
+        match (found.failure.cause, self.subject) {
+            (FailureCause::InvalidScript, _) => Err(CampaignError::Invalid(found.failure.text)),
+            (FailureCause::Environment, _) => {
+                let source = io::Error::other(found.failure.text);
+                Err(SystemError { attempt: "run a schedule".to_owned(), source }.into())
+            }
+            (_, SearchSubject::Protocol(servers)) => {
+                let shorter = found.shrunk_against_correct_servers(*servers, self.interruption, &|plan| {
+                    (self.notify)(CampaignEvent::Attempt);
+                    run_schedule(&plan.to_string(), *servers, self.interruption).failure
+                });
+                Ok((shorter, None))
+            }
+            (_, SearchSubject::Program(schedule)) => {
+                self.check_startup(&found, schedule)?;
+                (self.notify)(CampaignEvent::Shrinking(&found));
+                Ok(self.shrink_for_program(&found, schedule)?)
+            }
+        }
+    }
+
+    /// Returns an error if a program has failed at its start, and does so again.
+    fn check_startup(&self, found: &Counterexample, schedule: &ProgramSchedule) -> Result<(), CampaignError> {
+        // The exit of a program that uses TCP may be noticed only after the next command has begun.
+        if schedule.ends_at_start(&found.plan) || found.failure.cause == FailureCause::Exit {
+            let mut runner = self.program_runner()?;
+            if let Some(failure) = schedule.startup_plans().iter().find_map(|plan| runner.run(plan, None)) {
+                return Err(CampaignError::Invalid(format!("the program failed to start: {}", failure.text)));
+            }
+        }
+        Ok(())
+    }
+
+    /// A program in real time may fail only in some runs, so its failures are also counted.
+    fn shrink_for_program(
+        &self,
+        found: &Counterexample,
+        schedule: &ProgramSchedule,
+    ) -> Result<(Counterexample, Option<FailureCount>), SystemError> {
+        let on_attempt = || (self.notify)(CampaignEvent::Attempt);
+        if found.uses_wall_clock {
+            let (shorter, count) = found.repeated(schedule, &|plan| {
+                on_attempt();
+                // The attempts run in parallel, so each needs a runner of its own.
+                let failure = self.program_runner().ok()?.run(plan, None);
+                if failure.is_none() && self.is_over() { None } else { Some(failure) }
+            });
+            return Ok((shorter, Some(count)));
+        }
+        let shorter = self.program_runner()?.shrink(found, schedule, &on_attempt);
+        if shorter.is_none() && !self.is_over() {
+            (self.notify)(CampaignEvent::NotReproduced(found));
+        }
+        Ok((shorter.unwrap_or_else(|| found.completed(schedule)), None))
+    }
+
+    /// Repeats a failure of servers in memory with servers as processes, which must behave alike.
+    fn confirm_on_processes(&self, found: &Counterexample, servers: ServersUnderTest) {
+        let compare = || {
+            let (_directory, processes) = self.new_processes()?;
+            Ok(is_same_on_processes(&found.plan.to_string(), servers, processes, self.interruption))
+        };
+        // A thread that starts processes is bound to one CPU together with them, and this one continues the search.
+        match std::thread::scope(|scope| scope.spawn(compare).join()).expect("panics are caught within it") {
+            Ok(false) if !self.is_over() => (self.notify)(CampaignEvent::DiffersOnProcesses(found.seed)),
+            Ok(_) => {}
+            Err(error) => (self.notify)(CampaignEvent::NotConfirmed(error)),
+        }
+    }
+}

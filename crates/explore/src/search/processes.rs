@@ -1,0 +1,179 @@
+//! Executes schedules and scripts with servers as processes.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::fault::StallCommand;
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
+use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_process::Processes;
+use splitbrain_sim::cluster::{InMemory, Interruption};
+use splitbrain_sim::experiment::OnFinding;
+
+use crate::nemesis::program::{ProgramSchedule, replay_prefix};
+use crate::plan::Plan;
+use crate::run::failure::{FailureCause, RunFailure};
+use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
+use crate::shrink::Counterexample;
+use crate::switches::SearchSwitches;
+
+/// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
+#[must_use]
+pub fn is_same_on_processes(
+    text: &str,
+    servers: impl Into<ServersUnderTest>,
+    processes: Processes,
+    interruption: &Interruption,
+) -> bool {
+    let servers = servers.into();
+    let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
+    let hashed = |run: RunConfig<'_>| {
+        let hash = TraceHash::default();
+        (run.run_script(text, vec![Box::new(hash.clone())]).failure, hash.text())
+    };
+    let in_memory = hashed(servers.config(InMemory, interruption));
+    let on_processes = hashed(servers.config(processes, interruption));
+    // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
+    let fails = |(failure, _): &(Option<RunFailure>, _)| {
+        failure.as_ref().is_some_and(|failure| matches!(failure.cause, FailureCause::Panic | FailureCause::NodeFault))
+    };
+    in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
+}
+
+/// Executes scripts that run a user's program, one after the other.
+pub struct ProgramRunner {
+    processes: Processes,
+    /// The files of the nodes. Fields are dropped in order, so the nodes end first.
+    _directory: TemporaryDirectory,
+    interruption: Interruption,
+}
+
+impl ProgramRunner {
+    /// Creates a runner. Its processes are started by the thread that executes scripts, and end with that thread.
+    #[must_use]
+    pub fn new(processes: Processes, directory: TemporaryDirectory, interruption: &Interruption) -> Self {
+        Self { processes, _directory: directory, interruption: interruption.clone() }
+    }
+
+    /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
+    /// the result is that of a second run, in which the server must be ready only after the faults.
+    pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
+        let mut draw = |line: Option<usize>| {
+            self.confirm_on_new_processes(&|run| {
+                run.draw(&|run, traffic| schedule.drive(run, seed, traffic, line), None)
+            })
+        };
+        let outcome = draw(None);
+        match outcome.failure.as_ref().and_then(|failure| schedule.premature_wait(&outcome.plan, failure)) {
+            Some(line) => draw(Some(line)),
+            None => outcome,
+        }
+    }
+
+    /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
+    pub fn run(&mut self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
+        self.confirm_on_new_processes(&|run| replay(run, plan, tail, Vec::new())).failure
+    }
+
+    /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
+    pub fn shrink(
+        &mut self,
+        found: &Counterexample,
+        schedule: &ProgramSchedule,
+        on_attempt: &dyn Fn(),
+    ) -> Option<Counterexample> {
+        let runner = RefCell::new(self);
+        let run = |plan: &Plan, tail| {
+            on_attempt();
+            // A plan that merely isolates a restarted server would still fail after the bug is fixed.
+            runner.borrow_mut().run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())
+        };
+        found.shrunk_for_program(schedule, &run, &|plan, tail| runner.borrow_mut().random_stalls(plan, tail))
+    }
+
+    /// Executes a plan, as [`Self::run`] does, and returns its random stalls.
+    fn random_stalls(&mut self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
+        let recorder = StallRecorder::default();
+        // After an error no list of stalls will fail, and the plan keeps its random ones.
+        if let Ok(run) = self.next_run() {
+            replay(run, plan, tail, vec![Box::new(recorder.clone())]);
+        }
+        recorder.0.take()
+    }
+
+    /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.
+    fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
+        if self.interruption.early_end().is_some() {
+            return ScheduleOutcome::default();
+        }
+        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        // The processes of a program that supports being reset are used for several runs. If it has kept
+        // something from an earlier run, the failure would not be one of this schedule.
+        if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
+            return self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        }
+        outcome
+    }
+
+    fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
+        let spawner = Box::new(self.processes.for_next_run()?);
+        Ok(RunConfig {
+            protocol: None,
+            switches: SearchSwitches::whole(),
+            on_finding: OnFinding::Continue,
+            spawner,
+            interruption: &self.interruption,
+        })
+    }
+}
+
+fn replay(run: RunConfig<'_>, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+    match tail {
+        Some(tail) => run.drive(&mut |run| replay_prefix(run, plan, tail), observers),
+        None => ScheduleOutcome { failure: run.run_script(&plan.to_string(), observers).failure, ..Default::default() },
+    }
+}
+
+/// Collects the commands that would repeat the random stalls of a run, in order.
+#[derive(Clone, Default)]
+struct StallRecorder(Rc<RefCell<Vec<StallCommand>>>);
+
+impl Observer for StallRecorder {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        if let Event::Node(_, NodeEvent::Stalled(stall)) = event
+            && stall.is_random
+        {
+            self.0.borrow_mut().push(StallCommand { code: stall.code, ..stall.command.clone() });
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_timeout_of_a_supervised_node_counts_only_if_it_repeats() {
+        let (nodes, interruption) = (TemporaryDirectory::new().unwrap(), Interruption::default());
+        let limit = Duration::from_secs(1);
+        let processes = Processes::on_this_processor("unused".into(), nodes.path().into(), limit, interruption.clone());
+        let mut runner = ProgramRunner::new(processes, nodes, &interruption);
+        for (is_supervised_timeout, failing_runs, expected) in
+            [(true, 1, (false, 2)), (true, 9, (true, 2)), (false, 1, (true, 1))]
+        {
+            let runs = Cell::new(0);
+            let outcome = runner.confirm_on_new_processes(&|_| {
+                runs.set(runs.get() + 1);
+                let flaw = RunFailure::new(FailureCause::NodeFault, "timeout", String::new());
+                let failure = (runs.get() <= failing_runs).then_some(flaw);
+                ScheduleOutcome { failure, is_supervised_timeout, ..Default::default() }
+            });
+            assert_eq!((outcome.failure.is_some(), runs.get()), expected);
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Shrinks a plan that fails, until no line, option or digit can be taken away.
+//!
+//! A shorter plan counts if it has a failure of the same kind. It must still pass with correct servers: so plans of
+//! state machines keep `verify all`, which leaves out what it cannot check, and plans of programs heal their faults.
+
+mod machines;
+mod program;
+pub mod repeat;
+mod shrinker;
+mod simplification;
+mod stalls;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt::{self, Display, Formatter};
+
+use splitbrain_diagram::{Drawing, DrawingSource};
+
+use crate::plan::Plan;
+use crate::run::failure::{FailureCause, Flaw, RunFailure};
+
+/// How many shorter plans are tried at most if each run lasts until it reaches a limit.
+const MAX_ATTEMPTS_AT_LIMIT: usize = 30;
+
+/// A function that executes a plan, and returns its failure.
+pub type Rerun<'r> = dyn Fn(&Plan) -> Option<RunFailure> + 'r;
+
+/// A plan that fails. Users get it as a [`FailingSchedule`].
+#[derive(Clone, Debug)]
+pub struct Counterexample {
+    /// The seed that has generated the plan.
+    pub seed: u64,
+    /// The plan, at least up to its failure.
+    pub plan: Plan,
+    /// What is wrong with its run.
+    pub failure: RunFailure,
+    /// Whether a program ran in real time, so that the plan may not fail again.
+    pub uses_wall_clock: bool,
+}
+
+impl Counterexample {
+    /// Returns a counterexample in virtual time.
+    #[must_use]
+    pub fn new(seed: u64, plan: Plan, failure: RunFailure) -> Self {
+        Self { seed, plan, failure, uses_wall_clock: false }
+    }
+
+    fn budget(&self, usual: usize) -> usize {
+        if self.failure.cause == FailureCause::Limit { MAX_ATTEMPTS_AT_LIMIT } else { usual }
+    }
+}
+
+/// Runs shorter plans, and caches the results: none is run twice, and after the deadline none can be run again.
+struct Attempts<'a> {
+    original: &'a RunFailure,
+    run: &'a Rerun<'a>,
+    by_script: RefCell<BTreeMap<String, Option<RunFailure>>>,
+}
+
+impl<'a> Attempts<'a> {
+    fn new(original: &'a RunFailure, run: &'a Rerun<'a>) -> Self {
+        Self { original, run, by_script: RefCell::default() }
+    }
+
+    /// Returns whether a plan fails as the original does.
+    fn fails(&self, plan: &Plan) -> bool {
+        let mut by_script = self.by_script.borrow_mut();
+        let failure = by_script.entry(plan.to_string()).or_insert_with(|| (self.run)(plan));
+        failure.as_ref().is_some_and(|failure| failure.kind == self.original.kind)
+    }
+
+    /// Returns the failure of the shortest plan, which is the original one unless that plan was tried.
+    fn failure_of(self, plan: &Plan) -> RunFailure {
+        self.by_script.take().remove(&plan.to_string()).flatten().unwrap_or_else(|| self.original.clone())
+    }
+}
+
+/// A schedule that failed. Displayed, it is its seed, its failure and its script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailingSchedule {
+    /// The seed of the schedule.
+    pub seed: u64,
+    /// The script of the schedule.
+    pub script: String,
+    /// What is wrong with its run.
+    pub flaw: Flaw,
+    /// Whether a program ran in real time, so that the script may not fail again.
+    #[doc(hidden)]
+    pub uses_wall_clock: bool,
+    #[doc(hidden)]
+    pub source: DrawingSource,
+}
+
+impl FailingSchedule {
+    /// Runs the script again, on the servers that it failed with, and draws the run.
+    #[must_use]
+    pub fn drawing(&self) -> Drawing {
+        self.source.draw()
+    }
+}
+
+impl Display for FailingSchedule {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "seed {}: {}\n\n{}", self.seed, self.flaw.text, self.script)
+    }
+}
+
+impl From<Counterexample> for FailingSchedule {
+    fn from(Counterexample { seed, plan, failure, uses_wall_clock }: Counterexample) -> Self {
+        Self { seed, script: plan.to_string(), flaw: failure.into(), uses_wall_clock, source: DrawingSource::default() }
+    }
+}

@@ -1,0 +1,246 @@
+//! Shrinks the faults in the windows of a program's plan, and then its stalls.
+
+use splitbrain_core::base::Span;
+use splitbrain_core::fault::{DiskFault, StallCommand};
+
+use crate::action::{Action, SelectedServers, ServerAction, SetupAction, WorkloadSetup, total_wait};
+use crate::nemesis::program::{ProgramSchedule, TAILS};
+use crate::nemesis::table::POWER;
+use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
+use crate::plan::Plan;
+use crate::run::failure::RunFailure;
+use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
+use crate::shrink::simplification::single_faults;
+use crate::shrink::stalls::{fewest_stalls, without_incarnations};
+use crate::shrink::{Attempts, Counterexample, Rerun};
+
+/// How many shorter plans are tried at most.
+const MAX_ATTEMPTS: usize = 80;
+
+impl Counterexample {
+    /// Returns the shortest plan for a program that was found to fail in the same way, or `None` if the plan does not
+    /// fail again. `run` executes a plan: whole, or until the given time after its last line. `stalls_of` does so too,
+    /// and returns the random stalls.
+    #[must_use]
+    pub fn shrunk_for_program(
+        &self,
+        schedule: &ProgramSchedule,
+        run: &dyn Fn(&Plan, Option<Span>) -> Option<RunFailure>,
+        stalls_of: &dyn Fn(&Plan, Option<Span>) -> Vec<StallCommand>,
+    ) -> Option<Self> {
+        let whole = self.completed(schedule).plan;
+        // An impossible response shows long before the run ends.
+        let mut tails = TAILS.into_iter().map(Some).chain([None]);
+        let (tail, failure) = tails.find_map(|tail| Some((tail, run(&whole, tail)?)))?;
+        let (found, run_to_tail) = (Self { failure, ..self.clone() }, |plan: &Plan| run(plan, tail));
+        let shorter = if whole.has_random_stalls() {
+            found.shrink_with_stalls(schedule, &run_to_tail, &|plan| stalls_of(plan, tail))
+        } else {
+            found.shrink_faults(schedule, &schedule.plan, found.budget(MAX_ATTEMPTS), &run_to_tail)
+        };
+        Some(Self { failure: run(&shorter.plan, None).unwrap_or(shorter.failure), ..shorter })
+    }
+
+    /// Shrinks the faults, and then names the stalls that the failure needs.
+    fn shrink_with_stalls(
+        &self,
+        schedule: &ProgramSchedule,
+        run: &Rerun<'_>,
+        stalls_of: &dyn Fn(&Plan) -> Vec<StallCommand>,
+    ) -> Self {
+        let budget = self.budget(MAX_ATTEMPTS);
+        let fails = |plan: &Plan| run(plan).is_some_and(|failure| failure.kind == self.failure.kind);
+        let plain = self.shrink_faults(schedule, &schedule.plan, 0, run).plan;
+        if !plain.has_random_stalls() && fails(&plain) {
+            return self.shrink_faults(schedule, &schedule.plan, budget, run);
+        }
+        // While the stalls are random, a plan without a fault gets new ones, which may meet the same race.
+        let unfilled = schedule.plan_for_seed(self.seed);
+        let (found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
+        let fails_with = |stalls: &[StallCommand]| fails(&found.plan.with_stalls(stalls, &runs));
+        let Some(stalls) = fewest_stalls(stalls_of(&found.plan), &fails_with) else { return found };
+        let stalls = without_incarnations(stalls, &fails_with);
+        let found =
+            found.shrink_faults(schedule, &unfilled, budget / 2, &|plan| run(&plan.with_stalls(&stalls, &runs)));
+        Self { plan: found.plan.with_stalls(&stalls, &runs), ..found }
+    }
+
+    /// Adds the lines that the run has not reached because it ended at the failure.
+    #[must_use]
+    pub fn completed(&self, schedule: &ProgramSchedule) -> Self {
+        self.shrink_faults(schedule, &schedule.plan_for_seed(self.seed), 0, &|_| None)
+    }
+
+    /// Fills the windows of `unfilled` with as few of the faults as `budget` attempts show to be enough.
+    pub(super) fn shrink_faults(
+        &self,
+        schedule: &ProgramSchedule,
+        unfilled: &Plan,
+        budget: usize,
+        run: &Rerun<'_>,
+    ) -> Self {
+        if schedule.ends_at_start(&self.plan) {
+            return self.clone();
+        }
+        let (unfilled, attempts) = (unfilled.with_seed(self.seed), Attempts::new(&self.failure, run));
+        let mut faults = self.plan.faults();
+        // A script has simulated disks only if a line uses them. This one is removed unless the failure needs them.
+        if schedule.kinds.contains(&POWER) && !faults.values().flatten().any(uses_disks) {
+            let first = faults.entry(unfilled.first_slot().position).or_default();
+            let index = if unfilled.has_periods() { 0 } else { first.len() };
+            first.insert(index, ServerAction::Disk(SelectedServers::All, DiskFault::Heal).into());
+        }
+        let plan = if unfilled.has_periods() {
+            shrink_periods(&unfilled, &faults, budget, &attempts)
+        } else {
+            let load: Vec<_> = self.plan.actions().filter(|action| is_generated_load(action)).cloned().collect();
+            let fill = |lines: &[Action]| fill_window(&unfilled, lines, schedule.cluster.has_packets);
+            let faults: Vec<_> = faults.into_values().flatten().collect();
+            fill(&shrink_window(&load, &faults, budget, &|lines| attempts.fails(&fill(lines))))
+        };
+        Self { failure: attempts.failure_of(&plan), plan, ..*self }
+    }
+}
+
+fn uses_disks(action: &Action) -> bool {
+    use ServerAction::{CancelCrash, Crash, CrashAt, Disk};
+    matches!(action, Action::Server(Crash(_) | CrashAt(..) | CancelCrash(_) | Disk(..)))
+}
+
+/// Returns whether an action starts the servers or the workload for a user who has no script.
+fn is_generated_load(action: &Action) -> bool {
+    matches!(action, Action::Setup(SetupAction::Cluster(_) | SetupAction::Nodes(_) | SetupAction::Workload(_)))
+}
+
+/// Shrinks the generated load, followed by the faults of a window whose duration may change.
+fn shrink_window(load: &[Action], faults: &[Action], budget: usize, fails: &dyn Fn(&[Action]) -> bool) -> Vec<Action> {
+    let mut shrinker = Shrinker { items: [load, faults].concat(), fails, kept: load.len(), budget };
+    shrinker.take_first_failing(single_faults(faults).iter().map(|single| [load, single].concat()));
+    // With fewer servers and requests all further runs are faster.
+    shrinker.simplify_lines_before(load.len());
+    shrinker.repeat_steps(&[Shrinker::drop_lines, Shrinker::simplify_lines]);
+    shrinker.items
+}
+
+/// Returns the plan for the lines of [`shrink_window`]. A generated workload ends [`RECOVERY_TIME`] after the faults.
+fn fill_window(unfilled: &Plan, lines: &[Action], has_packets: bool) -> Plan {
+    let (mut plan, slot, mut faults) = (unfilled.clone(), unfilled.first_slot(), Vec::new());
+    for action in lines {
+        match (action, faults.last_mut()) {
+            (Action::Setup(load), _) => plan.replace_setup(load),
+            (Action::Wait(more), Some(Action::Wait(time))) => *time = *time + *more,
+            _ => faults.push(action.clone()),
+        }
+    }
+    if let Some(workload) = plan.generated_workload().cloned() {
+        // A program that uses TCP gets a second for each start.
+        let restarts = if has_packets { faults.iter().filter(|fault| fault.command() == "restart").count() } else { 0 };
+        let fault_time = total_wait(&faults).unwrap_or_default() + Span::seconds(restarts as u64);
+        let time = Span((fault_time.min(slot.time) + RECOVERY_TIME).0.next_multiple_of(Span::seconds(1).0));
+        plan.replace_setup(&SetupAction::Workload(WorkloadSetup { time, ..workload }));
+    }
+    plan.with_faults(&[(slot.position, faults)].into())
+}
+
+/// A fault in a period. It keeps its time when earlier ones are removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct TimedFault {
+    /// The position of its slot.
+    slot: usize,
+    /// How long the plan has waited in that slot.
+    offset: Span,
+    /// A `wait` stands for no fault, and keeps a slot as long as the nemesis has made it.
+    action: Action,
+}
+
+impl ShrinkableLine for TimedFault {
+    fn action(&self) -> &Action {
+        &self.action
+    }
+
+    fn with_action(&self, action: Action) -> Self {
+        Self { action, ..*self }
+    }
+}
+
+fn shrink_periods(unfilled: &Plan, faults: &SlotFaults, budget: usize, attempts: &Attempts<'_>) -> Plan {
+    let fails = |faults: &[TimedFault]| attempts.fails(&unfilled.with_faults(&with_waits(faults)));
+    let mut shrinker = Shrinker { items: with_offsets(unfilled, faults), fails: &fails, kept: 0, budget };
+    // The script may fail without any injected fault.
+    shrinker.take_first_failing([Vec::new()]);
+    shrinker.repeat_steps(&[Shrinker::drop_lines, Shrinker::simplify_lines, Shrinker::move_earlier]);
+    unfilled.with_faults(&with_waits(&shrinker.items))
+}
+
+impl Shrinker<'_, TimedFault> {
+    /// Moves faults to the beginning of the wait before them, which saves a line.
+    fn move_earlier(&mut self) {
+        for at in 0..self.items.len() {
+            let fault = self.items[at].clone();
+            let previous = self.items[..at].last().filter(|previous| previous.slot == fault.slot);
+            let offset = previous.map_or(Span(0), |previous| previous.offset);
+            self.replace(at..at + 1, &[TimedFault { offset, ..fault }]);
+        }
+    }
+}
+
+fn with_offsets(unfilled: &Plan, faults: &SlotFaults) -> Vec<TimedFault> {
+    let mut timed = Vec::new();
+    for slot in unfilled.windows.iter().flat_map(|window| &window.slots) {
+        let (mut offset, mut length) = (Span(0), slot.time);
+        for action in faults.get(&slot.position).into_iter().flatten() {
+            if let Some(time) = action.wait_time() {
+                offset = offset + time;
+            } else {
+                timed.push(TimedFault { slot: slot.position, offset, action: action.clone() });
+                length = length.max(offset);
+            }
+        }
+        if offset > length {
+            timed.push(TimedFault { slot: slot.position, offset, action: Action::Wait(Span(0)) });
+        }
+    }
+    timed
+}
+
+fn with_waits(timed: &[TimedFault]) -> SlotFaults {
+    let mut faults = SlotFaults::new();
+    for of_slot in timed.chunk_by(|one, next| one.slot == next.slot) {
+        let (actions, mut waited) = (faults.entry(of_slot[0].slot).or_default(), Span(0));
+        for TimedFault { offset, action, .. } in of_slot {
+            if waited < *offset {
+                actions.push(Action::Wait(Span(offset.0 - waited.0)));
+            }
+            if action.wait_time().is_none() {
+                actions.push(action.clone());
+            }
+            waited = *offset;
+        }
+    }
+    faults
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::action::script_of;
+    use crate::nemesis::table::FaultKinds;
+    use crate::run::failure::FailureCause;
+    use crate::run::live::parse_schedule;
+
+    fn completed(schedule: &ProgramSchedule, faults: &str) -> String {
+        let slot = schedule.plan.first_slot().position;
+        let plan = schedule.plan.with_faults(&[(slot, Action::parse_script(faults))].into());
+        let found = Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", String::new()));
+        script_of(&found.completed(schedule).plan.faults()[&slot])
+    }
+
+    #[test]
+    fn faults_keep_their_times_even_beyond_the_end_of_a_period() {
+        let script = parse_schedule("cluster servers=2\nnemesis for 2s\n", None).unwrap();
+        let schedule = ProgramSchedule::of_script(&script, FaultKinds::default()).unwrap();
+        for faults in ["cut s1 s2\nwait 5ms\nmend s1 s2\nwait 1995ms\n", "wait 2s\ncut s1 s2\nwait 1100ms\n"] {
+            assert_eq!(completed(&schedule, faults), faults);
+        }
+    }
+}
