@@ -327,4 +327,10 @@ mod tests {
             assert_eq!(premature_waits(&schedule), ["restart s2"]);
         }
     }
+
+    #[test]
+    fn the_recovery_remains_a_check_without_network_faults() {
+        let schedule = ProgramSchedule::of_program("run \"store\" gateway=redis", 3, "lin-kv", FaultKinds::default());
+        assert_eq!(premature_waits(&schedule.unwrap()), ["restart s2"]);
+    }
 }

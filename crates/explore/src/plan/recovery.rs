@@ -45,8 +45,7 @@ pub fn recovery_lines(window: &[PlanLine], resets_network: bool) -> Vec<PlanLine
     ];
     let mut actions = if resets_network { vec![Action::RESET_NETWORK] } else { Vec::new() };
     actions.extend(heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()));
-    let origin = if resets_network { Origin::Recovery } else { Origin::Fault };
-    actions.into_iter().map(|action| PlanLine { origin, action }).collect()
+    actions.into_iter().map(|action| PlanLine { origin: Origin::Recovery, action }).collect()
 }
 
 /// The servers that one kind of fault may have left stopped.

@@ -7,7 +7,7 @@ use crate::action::{Action, SelectedServers, ServerAction, SetupAction, Workload
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::nemesis::table::POWER;
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
-use crate::plan::Plan;
+use crate::plan::{Origin, Plan};
 use crate::run::failure::RunFailure;
 use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::simplification::single_faults;
@@ -56,10 +56,15 @@ impl Counterexample {
         }
         // While the stalls are random, a plan without a fault gets new ones, which may meet the same race.
         let unfilled = schedule.plan_for_seed(self.seed);
-        let (found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
+        let (mut found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
         let fails_with = |stalls: &[StallCommand]| fails(&found.plan.with_stalls(stalls, &runs));
         let Some(stalls) = fewest_stalls(stalls_of(&found.plan), &fails_with) else { return found };
         let stalls = without_incarnations(stalls, &fails_with);
+        // A recovery without `network reset` counts among the faults here. The scripts of released seeds depend on it.
+        let recovery = found.plan.lines.iter_mut().filter(|line| line.origin == Origin::Recovery);
+        for line in recovery.take_while(|line| line.action != Action::RESET_NETWORK) {
+            line.origin = Origin::Fault;
+        }
         let found =
             found.shrink_faults(schedule, &unfilled, budget / 2, &|plan| run(&plan.with_stalls(&stalls, &runs)));
         Self { plan: found.plan.with_stalls(&stalls, &runs), ..found }
@@ -233,6 +238,13 @@ mod tests {
         let plan = schedule.plan.with_faults(&[(slot, Action::parse_script(faults))].into());
         let found = Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", String::new()));
         script_of(&found.completed(schedule).plan.faults()[&slot])
+    }
+
+    #[test]
+    fn a_schedule_without_a_crash_keeps_its_simulated_disks() {
+        let schedule = ProgramSchedule::of_program("run \"store\"", 1, "echo", FaultKinds::of(&[&POWER])).unwrap();
+        assert_eq!(completed(&schedule, "kill n0\n"), "kill n0\ndisk all heal\n");
+        assert_eq!(completed(&schedule, "crash n0\n"), "crash n0\n");
     }
 
     #[test]
