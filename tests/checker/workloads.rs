@@ -8,9 +8,9 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::files::repository_view;
 use crate::support::manual::Page;
-use crate::support::python::search_path;
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -294,11 +294,7 @@ fn the_page_shows_a_failing_run() {
         std::fs::write(&path, program).expect("a file");
         std::fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("an executable file");
         let words: Vec<_> = command.split(' ').skip(2).collect();
-        let output = Command::new(env!("CARGO_BIN_EXE_master"))
-            .env("PATH", search_path())
-            .args(words)
-            .current_dir(folder.path())
-            .output();
+        let output = master_in(folder.path()).args(words).output();
         golden(&output.expect("the master"))
     };
     let failed = run(program);
@@ -396,14 +392,7 @@ fn a_test_may_be_run_several_times() {
         let words =
             ["maelstrom", "test", "-w", "echo", "--time-limit", "2", "--node-count", "1", "--test-count", count];
         let program = ["--bin", "python3", "--", "tests/maelstrom/workloads.py", "echo", bug];
-        golden(
-            &Command::new(env!("CARGO_BIN_EXE_master"))
-                .env("PATH", search_path())
-                .args(words)
-                .args(program)
-                .output()
-                .expect("the master"),
-        )
+        golden(&master_in(repository_view()).args(words).args(program).output().expect("the master"))
     };
     let right = test("", "3");
     assert!(right.starts_with("exit code: 0\nstdout:\nseed 1\necho: valid\n"), "{right}");
@@ -421,12 +410,7 @@ fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
     let test = |options: &[&str]| {
         let words = ["maelstrom", "test", "--time-limit", "1", "--bin", "python3"];
         let program = ["--", "tests/maelstrom/workloads.py", "echo"];
-        let master = Command::new(env!("CARGO_BIN_EXE_master"))
-            .env("PATH", search_path())
-            .args(words)
-            .args(options)
-            .args(program)
-            .output();
+        let master = master_in(repository_view()).args(words).args(options).args(program).output();
         golden(&master.expect("the master"))
     };
     let logged = test(&["-w", "echo", "--nodes", "n0,n1", "--log-net-send", "--log-net-recv"]);

@@ -108,11 +108,14 @@ impl Cluster {
     #[track_caller]
     fn assert_nothing_left(&self) {
         let left = self.left();
-        // A process that keeps starting others may be missed by a single scan.
+        if left.is_empty() {
+            return;
+        }
+        // Cleans up before failing. A process that keeps starting others may be missed by a single scan.
         for process in (0..100).flat_map(|_| self.left().into_keys()) {
             let _ = signal::kill(Pid::from_raw(process), Signal::SIGKILL);
         }
-        assert!(left.is_empty(), "processes outlived the run: {left:#?}");
+        panic!("processes outlived the run: {left:#?}");
     }
 }
 

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// The top-level modules of a crate, from the lowest layer to the highest. A module imports only from lower layers.
 type Layers = &'static [&'static [&'static str]];
@@ -247,7 +248,12 @@ fn entries(directory: &str) -> BTreeSet<String> {
 }
 
 /// Returns the source files of the root package and of all crates.
-fn source_files() -> Vec<SourceFile> {
+fn source_files() -> &'static [SourceFile] {
+    static FILES: LazyLock<Vec<SourceFile>> = LazyLock::new(read_source_files);
+    &FILES
+}
+
+fn read_source_files() -> Vec<SourceFile> {
     let mut pending: Vec<_> = entries("crates").iter().map(|directory| format!("{directory}/src")).collect();
     pending.push("src".to_owned());
     let mut files = Vec::new();
@@ -359,7 +365,7 @@ fn largest_cycle(imports: &ImportGraph) -> BTreeSet<String> {
 fn import_cycles_are_small() {
     let files = source_files();
     let mut crates = BTreeMap::<_, Vec<_>>::new();
-    for file in &files {
+    for file in files {
         crates.entry(&file.crate_root).or_default().push(file);
     }
     let cycles = crates.values().map(|files| largest_cycle(&import_graph(files)));
@@ -407,7 +413,7 @@ fn time_and_randomness_enter_in_few_files() {
         let is_in = |file: &SourceFile, place: &str| Path::new(&file.name).starts_with(place);
         // `time::{Duration, Instant}` counts as a use of `time::Duration`.
         let is_used = |code: &str| code.replace("::{", "::").contains(identifier);
-        let uses = lines_where(&files, |file, line| is_used(line) && !allowed.iter().any(|place| is_in(file, place)));
+        let uses = lines_where(files, |file, line| is_used(line) && !allowed.iter().any(|place| is_in(file, place)));
         violations.extend(uses.iter().map(|line| format!("{line}: `{identifier}` belongs in {allowed:?}")));
         let stale = allowed.iter().filter(|place| !files.iter().any(|file| is_in(file, place) && is_used(&file.code)));
         violations.extend(stale.map(|place| format!("{place} does not use `{identifier}`: remove the entry")));
@@ -418,14 +424,14 @@ fn time_and_randomness_enter_in_few_files() {
 /// An item that users must not see belongs in a crate that the root does not re-export.
 #[test]
 fn few_items_are_hidden_from_the_documentation() {
-    let hidden = lines_where(&source_files(), |_, line| line.contains("doc(hidden)"));
+    let hidden = lines_where(source_files(), |_, line| line.contains("doc(hidden)"));
     assert!(hidden.len() <= 20, "at most 20 items may be `doc(hidden)`: {hidden:#?}");
 }
 
 /// Code that only the programs need belongs in an optional crate.
 #[test]
 fn little_code_depends_on_the_feature_programs() {
-    let conditions = lines_where(&source_files(), |_, line| line.contains(r#"feature = "programs""#));
+    let conditions = lines_where(source_files(), |_, line| line.contains(r#"feature = "programs""#));
     assert!(conditions.len() <= 10, "at most 10 conditions may name the feature `programs`: {conditions:#?}");
 }
 
@@ -457,7 +463,7 @@ fn no_path_attribute_leaves_its_crate() {
         let crate_root = in_repository(&file.crate_root).canonicalize().unwrap();
         !target.canonicalize().is_ok_and(|target| target.starts_with(crate_root))
     };
-    assert_none("`#[path]` must stay inside its crate", &lines_where(&source_files(), leaves));
+    assert_none("`#[path]` must stay inside its crate", &lines_where(source_files(), leaves));
 }
 
 #[test]
@@ -481,8 +487,8 @@ fn the_architecture_page_lists_every_crate() {
 
 #[test]
 fn every_file_begins_with_a_doc_comment() {
-    let files = source_files().into_iter().filter(|file| !file.text.starts_with("//! "));
-    assert_none("a file must begin with its purpose", &files.map(|file| file.name).collect::<Vec<_>>());
+    let files = source_files().iter().filter(|file| !file.text.starts_with("//! "));
+    assert_none("a file must begin with its purpose", &files.map(|file| file.name.clone()).collect::<Vec<_>>());
 }
 
 /// A doc comment that begins with "The same" sends its reader to the item above, and often further up.

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 use splitbrain_script::Topic;
 use splitbrain_sim::experiment::TABLE;
@@ -36,19 +37,19 @@ fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     texts
 }
 
-/// Returns every help text, except the pages of the manual.
-fn all_help() -> Vec<String> {
+/// Every help text, except the pages of the manual.
+static ALL_HELP: LazyLock<Vec<String>> = LazyLock::new(|| {
     let mut texts = PROGRAMS.map(|(_, program)| help_with_subcommands(program, &[])).concat();
     assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
     let topics = ["commands", "yaml", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
     texts.extend(topics.map(|topic| help(&["help", topic])));
     texts.extend(TABLE.commands().map(|command| help(&["help", "commands", command.name])));
     texts
-}
+});
 
 #[test]
 fn all_help_fits_80_columns() {
-    for text in all_help() {
+    for text in ALL_HELP.iter() {
         assert!(!text.is_empty());
         assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{text}");
     }
@@ -89,7 +90,7 @@ fn product_lines(directory: &Path) -> Vec<String> {
 /// Returns all help, and the source of all messages.
 fn help_and_messages() -> Vec<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    [all_help(), product_lines(&root.join("src")), product_lines(&root.join("crates"))].concat()
+    [ALL_HELP.clone(), product_lines(&root.join("src")), product_lines(&root.join("crates"))].concat()
 }
 
 #[test]

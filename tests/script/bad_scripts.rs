@@ -640,7 +640,7 @@ fn more_mistakes_than_are_shown() {
 
 #[test]
 fn a_script_that_is_a_directory() {
-    assert_output!(refused_use(&["."], ""));
+    assert_output!(golden(&Run::start_in(env!("CARGO_MANIFEST_DIR").as_ref(), &["."], "").end()));
     for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
         assert!(refused_use(words, "").contains("scripts` is a directory, not a script"), "{words:?}");
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
+use std::thread;
 
 use splitbrain_explore::script_of_seed;
 use splitbrain_protocols::{multi_paxos, raft};
@@ -12,6 +13,8 @@ use crate::support::binary::{Run, golden};
 
 const SCRIPT: &str = "scripts/network/jitter-kills-and-several-servers.txt";
 const RUNS: usize = 100;
+/// Concurrent runs add to the load, and leave less CPU time to the busy loops.
+const CONCURRENT_RUNS: usize = 10;
 
 /// A process that uses a processor all the time. It ends when this value is dropped, or by itself if the test is
 /// killed.
@@ -56,11 +59,13 @@ fn run(arguments: &[&str]) -> (String, String) {
 
 #[test]
 fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
-    let cores = std::thread::available_parallelism().map_or(2, usize::from);
+    let cores = thread::available_parallelism().map_or(2, usize::from);
     let mut busy: Vec<_> = (0..cores).map(|_| Busy::start()).collect();
     let mut runs: BTreeMap<(String, String), usize> = BTreeMap::new();
-    for _ in 0..RUNS / one_of(5) {
-        *runs.entry(run(&[])).or_default() += 1;
+    for _ in 0..RUNS / one_of(5) / CONCURRENT_RUNS {
+        for thread in [(); CONCURRENT_RUNS].map(|()| thread::spawn(|| run(&[]))) {
+            *runs.entry(thread.join().expect("the run passes")).or_default() += 1;
+        }
     }
     assert!(busy.iter_mut().all(Busy::is_running), "the machine was not busy");
     drop(busy);

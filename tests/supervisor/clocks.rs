@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::files::repository_view;
 use crate::support::messages::{assert_output, message};
 
 const ASK: &str = r#"call n0 {"type":"clocks"}"#;
@@ -126,7 +127,7 @@ fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
 fn a_server_that_dies_of_a_certificate_gets_the_hint() {
     let program = "sh -c 'echo x509: certificate has expired or is not yet valid >&2; exit 1'";
     for rest in ["port=443\ncluster servers=1", "\nnodes 1"] {
-        let output = master(Path::new("."), &["--time", "virtual"], &format!("run \"{program}\" {rest}\n"));
+        let output = master(repository_view(), &["--time", "virtual"], &format!("run \"{program}\" {rest}\n"));
         assert_eq!(output.matches("the nodes' date starts at 2000-01-01, ").count(), 1, "{output}");
     }
 }
@@ -136,7 +137,7 @@ fn a_server_that_dies_of_a_certificate_gets_the_hint() {
 fn servers_without_the_supervisor_cause_one_warning() {
     let program = "run \"python3 tests/trust/programs/idle.py errors\"\nnodes 2\n";
     for (time, nodes) in [("virtual", "cluster servers=2 clients=1\n"), ("shims", program), ("wall", program)] {
-        let output = master(Path::new("."), &["--time", time], &format!("date 2030-01-31\n{nodes}"));
+        let output = master(repository_view(), &["--time", time], &format!("date 2030-01-31\n{nodes}"));
         assert_eq!(output.matches(":1: `date` has no effect on ").count(), 1, "{output}");
     }
 }

@@ -3,11 +3,11 @@
 //! The `python3` on `PATH` is often a launcher such as pyenv's, or has packages with startup hooks. Either takes several
 //! times as long to start as the system's interpreter, and the tests need only the standard library.
 
-use std::io::ErrorKind;
-use std::os::unix::fs::symlink;
+use std::env;
 use std::process::Command;
 use std::sync::LazyLock;
-use std::{env, fs};
+
+use super::files::directory_of_links;
 
 /// Returns the path of the interpreter.
 pub fn python_interpreter() -> &'static str {
@@ -19,13 +19,7 @@ pub fn search_path() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         let path = env::var("PATH").expect("PATH is set");
         let Some(interpreter) = &*INTERPRETER else { return path };
-        // Each interpreter has its own directory, so a link from an earlier run is never stale.
-        let directory = format!("{}/python{}", env!("CARGO_TARGET_TMPDIR"), interpreter.replace('/', "-"));
-        fs::create_dir_all(&directory).expect("the target directory is writable");
-        if let Err(error) = symlink(interpreter, format!("{directory}/python3")) {
-            assert_eq!(error.kind(), ErrorKind::AlreadyExists, "{directory}: {error}");
-        }
-        format!("{directory}:{path}")
+        format!("{}:{path}", directory_of_links(&[("python3", interpreter.into())]).display())
     });
     &PATH
 }

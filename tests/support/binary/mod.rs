@@ -11,6 +11,7 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::support::files::repository_view;
 use crate::support::python::search_path;
 use crate::support::waiting::holds_within;
 
@@ -27,7 +28,7 @@ pub struct Run {
 impl Run {
     /// Starts `master` with these arguments and this script on its standard input.
     pub fn start(arguments: &[&str], script: impl Into<Vec<u8>>) -> Self {
-        Self::start_in(Path::new(env!("CARGO_MANIFEST_DIR")), arguments, script)
+        Self::start_in(repository_view(), arguments, script)
     }
 
     /// The same in another folder than that of this repository.

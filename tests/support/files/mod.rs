@@ -1,8 +1,39 @@
-//! The files below a folder, and the scripts of this repository.
+//! Lists files, and gives access to those of this repository.
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::ErrorKind;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Returns a working directory in which the relative paths of this repository are valid.
+///
+/// Before `master` starts a user's program, it lists up to 10,000 files below its working directory. In the repository
+/// itself, that takes longer than most runs. It does not follow symbolic links.
+pub fn repository_view() -> &'static Path {
+    static VIEW: LazyLock<PathBuf> = LazyLock::new(|| {
+        let names = ["README.md", "docs", "examples", "scripts", "snapshots", "src", "tests"];
+        directory_of_links(&names.map(|name| (name, Path::new(env!("CARGO_MANIFEST_DIR")).join(name))))
+    });
+    &VIEW
+}
+
+/// Returns a directory with symbolic links of these names and targets, which test processes share.
+pub fn directory_of_links(links: &[(&str, PathBuf)]) -> PathBuf {
+    // The name depends on the targets, so a link from an earlier run is never stale.
+    let hash = xxh3_64(format!("{links:?}").as_bytes());
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("links-{hash:016x}"));
+    fs::create_dir_all(&directory).expect("the target directory is writable");
+    for (name, target) in links {
+        if let Err(error) = symlink(target, directory.join(name)) {
+            assert_eq!(error.kind(), ErrorKind::AlreadyExists, "{}: {error}", directory.display());
+        }
+    }
+    directory
+}
 
 /// All files below a folder, by their paths in it.
 pub fn files_below(folder: &Path) -> BTreeSet<PathBuf> {
