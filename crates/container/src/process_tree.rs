@@ -125,8 +125,26 @@ fn is_childless() -> bool {
     waitid(Id::All, peek) == Err(Errno::ECHILD)
 }
 
-/// Returns the processes whose parent is this one, while it reads `/proc`.
-fn children() -> impl Iterator<Item = i32> {
+/// Returns the processes whose parent is this one, in ascending order.
+fn children() -> Box<dyn Iterator<Item = i32>> {
+    match listed_children() {
+        Ok(listed) if !listed.is_empty() => Box::new(listed.into_iter()),
+        Ok(_) | Err(_) => Box::new(scanned_children()),
+    }
+}
+
+/// Reads the kernel's lists of children, which only exist with `CONFIG_PROC_CHILDREN`.
+fn listed_children() -> io::Result<BTreeSet<i32>> {
+    let mut children = BTreeSet::new();
+    for thread in fs::read_dir(format!("/proc/{}/task", std::process::id()))? {
+        let list = fs::read_to_string(thread?.path().join("children"))?;
+        children.extend(list.split_whitespace().flat_map(str::parse::<i32>));
+    }
+    Ok(children)
+}
+
+/// Finds the children among all processes of the machine, which takes milliseconds.
+fn scanned_children() -> impl Iterator<Item = i32> {
     let own = std::process::id().to_string();
     // Errors are skipped: a process may end during the scan, and without /proc there is nothing to scan.
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
