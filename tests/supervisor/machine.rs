@@ -30,7 +30,8 @@ fn the_machine_does_not_depend_on_how_master_starts() {
     let facts = output_of(directory.path(), &script);
     assert_output!(facts);
     let cpu = last_allowed_cpu();
-    let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec nice taskset -c {cpu}");
+    let wrappers = format!("env --block-signal=WINCH nice taskset -c {cpu}");
+    let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec {wrappers}");
     let output = Run::begin(&mut master_after(&launch, directory.path()), script).end();
     assert_eq!(stdout_of(&output), facts);
 }

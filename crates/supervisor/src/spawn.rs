@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
-use nix::sys::signal::{Signal, raise};
+use nix::sys::signal::{SigSet, Signal, raise};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use splitbrain_container::{
     RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
@@ -207,6 +207,7 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     // Nothing of the shell that has started the master may reach the program.
     splitbrain_sys::close_other_fds_on_exec()?;
     splitbrain_sys::reset_signal_actions();
+    SigSet::empty().thread_set_mask()?;
     Limits::default().apply_to_this_process()?;
     keep_capabilities(SERVER_CAPABILITIES)?;
     if profile.has_network {
