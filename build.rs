@@ -1,11 +1,54 @@
-//! Links the programs at fixed addresses. A run has many processes of one program: then they share the pages with its tables, which
-//! each would otherwise have to write anew, and the processor's cache holds them once. Nodes start sooner, and messages between them
-//! take less time. The price is that the addresses of a program's own code are not random.
+//! Sets the programs' version, and links them at fixed addresses.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+/// The number of hexadecimal digits by which a commit is named.
+const COMMIT_DIGITS: usize = 8;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    // A static program of musl is linked in another way.
-    if std::env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|environment| environment == "gnu") {
+    if env::var_os("CARGO_FEATURE_PROGRAMS").is_none() {
+        return;
+    }
+    // Scripts rely on the number being the first word.
+    let mut version = format!("{} (splitbrain)", env!("CARGO_PKG_VERSION"));
+    if let Some(commit) = commit_of_package().or_else(commit_of_checkout) {
+        version += &format!(" commit {commit:.COMMIT_DIGITS$}");
+    }
+    println!("cargo::rustc-env=SPLITBRAIN_VERSION={version}");
+
+    // A run has many processes of one program. Without relocations they share more pages, start sooner and use less
+    // CPU cache, at the price of address randomization. musl's static programs are linked differently.
+    if env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|environment| environment == "gnu") {
         println!("cargo::rustc-link-arg-bins=-no-pie");
     }
+}
+
+/// Returns the commit that `cargo package` has recorded.
+fn commit_of_package() -> Option<String> {
+    let info = fs::read_to_string(".cargo_vcs_info.json").ok()?;
+    let (_, rest) = info.split_once("\"sha1\"")?;
+    rest.split('"').nth(1).map(str::to_owned)
+}
+
+fn commit_of_checkout() -> Option<String> {
+    for name in ["HEAD", "refs/heads", "reftable"] {
+        let path = rev_parse(&["--git-path", name])?;
+        // Cargo treats a missing file as changed.
+        if Path::new(&path).exists() {
+            println!("cargo::rerun-if-changed={path}");
+        }
+    }
+    rev_parse(&["--verify", "HEAD"])
+}
+
+fn rev_parse(arguments: &[&str]) -> Option<String> {
+    // Without `--git-dir`, a vendored copy would take the commit of the repository around it.
+    let output = Command::new("git").args(["--git-dir=.git", "rev-parse"]).args(arguments).output().ok()?;
+    if !output.status.success() {
+        return None;
+    }
+    Some(String::from_utf8(output.stdout).ok()?.trim_end().to_owned())
 }

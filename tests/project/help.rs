@@ -161,10 +161,15 @@ fn an_unknown_page_gets_a_suggestion() {
 }
 
 #[test]
-fn the_version_names_splitbrain_after_the_number() {
+fn the_version_has_the_number_and_the_commit_of_a_checkout() {
+    let git_directory = concat!("--git-dir=", env!("CARGO_MANIFEST_DIR"), "/.git");
+    let commit = match Command::new("git").args([git_directory, "rev-parse", "--verify", "HEAD"]).output() {
+        Ok(head) if head.status.success() => format!(" commit {:.8}", String::from_utf8_lossy(&head.stdout)),
+        _ => String::new(),
+    };
     for (name, program) in PROGRAMS {
         let output = Command::new(program).arg("--version").output().unwrap();
-        let expected = format!("{name} {} (splitbrain)\n", env!("CARGO_PKG_VERSION"));
+        let expected = format!("{name} {} (splitbrain){commit}\n", env!("CARGO_PKG_VERSION"));
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
     }
 }

@@ -123,6 +123,15 @@ pub(super) fn message(text: &str) -> String {
     if has_colours(&io::stderr()) { text.split('\n').map(message_line).collect::<Vec<_>>().join("\n") } else { text }
 }
 
+/// Parses the command line of a program. Only the root package knows the `version`, which includes the commit.
+///
+/// # Errors
+/// If the arguments are wrong, or ask for the help or the version. Pass the error to [`exit_with`].
+pub fn parse_arguments<Arguments: clap::Parser>(version: &'static str) -> Result<Arguments, clap::Error> {
+    let matches = Arguments::command().version(version).try_get_matches().map_err(with_suggestion)?;
+    Arguments::from_arg_matches(&matches)
+}
+
 /// Adds the suggestion that scripts get to an error about an enumerated value. clap finds neither parts of a value nor
 /// capitals.
 #[must_use]

@@ -17,6 +17,3 @@ pub use prompt::{complete_with, help_topic, prompt};
 pub use prose::fitted;
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
 pub use width::{terminal_width, width};
-
-/// What `--version` prints after the name of a program. Scripts rely on the number being the first word.
-pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (splitbrain)");

@@ -7,9 +7,9 @@ mod page;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
+use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{CommandFactory as _, Parser as _};
-use splitbrain_console::colour::{exit_with, with_suggestion};
+use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::{PROTOCOLS, node};
 use splitbrain_realtime::engine::FatalError;
@@ -38,7 +38,7 @@ fn refuse_arguments(error: &clap::Error) -> ! {
 
 fn main() -> ExitCode {
     let arguments =
-        ClientArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| refuse_arguments(&error));
+        parse_arguments::<ClientArguments>(env!("SPLITBRAIN_VERSION")).unwrap_or_else(|error| refuse_arguments(&error));
     match (arguments.command, arguments.id) {
         (Some(ClientSubcommand::Bench(bench)), _) => console::exit(load::put_load(&bench)),
         (None, Some(id)) => {

@@ -13,7 +13,6 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use splitbrain_console::VERSION;
 use splitbrain_sim::experiment::HELP_WIDTH;
 
 pub use crashes::CrashesArguments;
@@ -28,7 +27,7 @@ pub use test::{Format, TestArguments};
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
 /// disks. In virtual (simulated) time, a script prints the same output on every run.
 #[derive(Parser)]
-#[command(name = "master", version = VERSION, term_width = HELP_WIDTH)]
+#[command(name = "master", version = env!("SPLITBRAIN_VERSION"), term_width = HELP_WIDTH)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   master SCRIPT       run a script and print its output

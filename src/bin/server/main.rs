@@ -5,9 +5,9 @@ use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use clap::CommandFactory as _;
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, Parser as _};
-use splitbrain_console::colour::{exit_with, with_suggestion};
+use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_protocols::{PROTOCOLS, Protocol, node};
@@ -20,7 +20,8 @@ use splitbrain_standalone::arguments::ServerArguments;
 use splitbrain_standalone::console;
 
 fn main() -> ExitCode {
-    let arguments = ServerArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| exit_with(&error));
+    let arguments =
+        parse_arguments::<ServerArguments>(env!("SPLITBRAIN_VERSION")).unwrap_or_else(|error| exit_with(&error));
     match arguments.id {
         Some(id) => console::exit(serve(id, arguments)),
         None if std::io::stdin().is_terminal() => ServerArguments::command()

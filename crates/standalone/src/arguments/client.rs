@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
-use splitbrain_console::VERSION;
 use splitbrain_core::base::whole_number;
 use splitbrain_sim::experiment::HELP_WIDTH;
 
@@ -19,7 +18,7 @@ use crate::console::{self, ClusterArguments, DebugArguments};
 /// If the ID argument is omitted, the client opens no interactive prompt. Instead, the client exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
-#[command(name = "client", version = VERSION, term_width = HELP_WIDTH, after_help = EXAMPLES)]
+#[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct ClientArguments {
     /// What to do instead of opening a console.

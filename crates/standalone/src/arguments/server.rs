@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Parser;
-use splitbrain_console::VERSION;
 use splitbrain_core::wire::control::{PreVoteMode, ReadMode};
 use splitbrain_sim::experiment::HELP_WIDTH;
 
@@ -18,7 +17,7 @@ use crate::console::{self, ClusterArguments, DebugArguments};
 /// If the ID argument is omitted, the server opens no interactive prompt. Instead, the server exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
-#[command(name = "server", version = VERSION, term_width = HELP_WIDTH, after_help = EXAMPLES)]
+#[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 pub struct ServerArguments {
     /// Number that identifies this server in the cluster
     #[arg(value_name = "ID", value_parser = console::server_number)]
