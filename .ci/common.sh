@@ -7,7 +7,7 @@ CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export CARGO_TARGET_DIR    # also for the packages outside the workspace
 export CARGO_INCREMENTAL=0 # everything is built once
 # The slow tests save more time in an optimized build than that build costs. Debug assertions stay on.
-export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1} CARGO_PROFILE_TEST_DEBUG=false
+export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
 # Tools, and builds that must not replace the ordinary one.
 cache=$CARGO_TARGET_DIR/ci
 
