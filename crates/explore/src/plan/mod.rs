@@ -1,7 +1,7 @@
 //! A script as a value: typed lines with their origin, and the windows in which a search may add faults.
 //!
 //! A user's script is compiled once. Searches, shrinkers and `master crashes` then edit copies of its plan. A plan is
-//! executed through the text that it prints, so a saved script repeats its run; no decision depends on that text.
+//! executed through the text that it prints, so a saved script repeats its run.
 
 pub mod recovery;
 #[cfg(test)]

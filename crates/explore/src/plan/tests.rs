@@ -60,6 +60,15 @@ fn a_period_keeps_the_lines_and_the_time_of_the_user() {
 }
 
 #[test]
+fn a_wait_after_the_recovery_is_no_fault() {
+    let unfilled = with_windows("workload lin-kv\n");
+    let mut run = filled("workload lin-kv\n", &[(3, "cut s1 s2\nwait 1s")]);
+    let script = run.to_string();
+    run.lines.push(PlanLine::fault(Action::parse_script("wait 500ms").remove(0)));
+    assert_eq!(unfilled.with_faults(&run.faults()).to_string(), script);
+}
+
+#[test]
 fn each_period_heals_its_own_faults() {
     assert_eq!(
         filled("nemesis for 1s\nnemesis for 3s\n", &[(3, "kill s1"), (5, "wait 4s\npause s2")]).to_string(),

@@ -182,11 +182,17 @@ impl Plan {
     /// Returns the faults of a filled plan, or of the part of one that a run has reached.
     pub(crate) fn faults(&self) -> SlotFaults {
         let (mut faults, mut position) = (SlotFaults::new(), 0);
+        let mut has_recovered = false;
         for line in &self.lines {
             match line.origin {
-                Origin::User => position += 1,
+                Origin::User => {
+                    position += 1;
+                    has_recovered = false;
+                }
+                // A run may wait for further responses after the recovery.
+                Origin::Fault if has_recovered => {}
                 Origin::Fault => faults.entry(position).or_default().push(line.action.clone()),
-                Origin::Recovery => {}
+                Origin::Recovery => has_recovered = true,
             }
         }
         faults
