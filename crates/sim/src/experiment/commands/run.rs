@@ -139,8 +139,9 @@ impl RunProgram {
 
     fn spec(&self) -> NodeSpec {
         let port = self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port().into()));
-        // A program that listens on a port needs a network.
-        let network = if port.is_some() { self.network.or(Some(ProgramNetwork::Ip)) } else { self.network };
+        // A port implies a network. `client` and `console` without one are an error, which must not cause further ones.
+        let needs_network = port.is_some() || self.client.is_some() || self.console.is_some();
+        let network = if needs_network { self.network.or(Some(ProgramNetwork::Ip)) } else { self.network };
         // Programs for one machine, and those with a client program, are usually written for terminals.
         let is_interactive = network == Some(ProgramNetwork::Localhost) || self.client.is_some();
         NodeSpec {
@@ -261,7 +262,7 @@ impl Command for RunProgram {
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let spec = self.spec();
-        if spec.network.is_none() {
+        if self.network.is_none() && spec.port.is_none() {
             return check_without_network(&spec, place);
         }
         self.check_outside(&spec, place)
@@ -291,11 +292,10 @@ pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Arc<dyn Comm
         // After a `run` with errors any line is accepted, so that one error does not cause many.
         return Some(Consoles { servers: LineReader::Program, clients: LineReader::Program });
     };
-    let has_console = spec.network.is_some() || spec.option_requiring(OptionRequirement::NetworkChoice).is_some();
     let servers = match spec.options.console {
         ConsoleKind::Terminal => LineReader::Program,
         // Released scripts use `s1: failProcess` and `s1: failLink 2` with `network=ip`.
-        ConsoleKind::Log if has_console => LineReader::Both,
+        ConsoleKind::Log if spec.network.is_some() => LineReader::Both,
         ConsoleKind::Log => LineReader::BuiltIn,
     };
     let clients = if spec.client.is_empty() { LineReader::BuiltIn } else { LineReader::Program };
@@ -414,6 +414,13 @@ mod tests {
             assert_eq!(run.canonical(), expected.canonical());
             assert_eq!(run.action.node_spec(), expected.action.node_spec());
         }
+    }
+
+    #[test]
+    fn a_missing_network_is_an_error_of_the_run_line_only() {
+        let run = run_with("client=cli");
+        assert!(run.action.argument_error(run.place).is_some());
+        assert!(run.action.node_spec().unwrap().network.is_some());
     }
 
     #[test]
