@@ -11,6 +11,7 @@ use std::sync::{Mutex, PoisonError};
 
 use splitbrain_core::base::{Verdict, beginning};
 use splitbrain_host::children::end_in_words;
+use splitbrain_host::diagnostic_log;
 
 use crate::cause::cause;
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
@@ -61,6 +62,7 @@ fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<Str
     command.arg("show").arg(record).arg("--html").arg(&file).args(options);
     // The record is replayed, so programs of the user's need as much time for a step as in the run.
     command.args(starter.options.iter().skip_while(|argument| *argument != "--step-limit").take(2));
+    diagnostic_log::pass_to(&mut command);
     let (end, _, stderr) =
         starter.processes.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
     let page = fs::read_to_string(&file);

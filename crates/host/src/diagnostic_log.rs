@@ -13,6 +13,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use log::{LevelFilter, Log, Metadata, Record};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use nix::unistd::gettid;
 use splitbrain_core::base::{NodeName, Time, log_target};
 
@@ -139,7 +140,12 @@ impl Log for Logger {
             }
             None => writeln!(line, "[{}] {}", gettid(), record.args()),
         };
+        // Under `stty tostop`, SIGTTOU would stop a child that writes from its own process group.
+        let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);
         let _ = (&self.file).write_all(line.as_bytes());
+        if let Ok(mask) = mask {
+            let _ = mask.thread_set_mask();
+        }
     }
 
     fn flush(&self) {}
