@@ -59,7 +59,7 @@ impl Orphans {
     pub fn adopt() -> Result<Self, SystemError> {
         let refused = SystemError::while_trying(|| "become a subreaper for orphaned processes".to_owned());
         adopt_orphans().map_err(refused)?;
-        // The test without children is cheap, and the scan reads all of /proc.
+        // The test without children is cheap, and the scan may read all of /proc.
         let not_ours = if is_childless() { BTreeSet::new() } else { children().collect() };
         Ok(Self { not_ours })
     }
@@ -83,7 +83,7 @@ pub(super) fn end_children(spared: &BTreeSet<i32>) {
         if is_childless() {
             return;
         }
-        // The iterator is lazy, so each child is killed as soon as it is found. After the scan, a process that keeps
+        // A scan of /proc is lazy, so each child is killed as soon as it is found. After the scan, a process that keeps
         // replacing itself would be gone already.
         let found = children().filter(|child| !spared.contains(child)).map(Pid::from_raw);
         let (killed, refused): (Vec<_>, Vec<_>) = found.partition(|&child| kill(child, Signal::SIGKILL).is_ok());

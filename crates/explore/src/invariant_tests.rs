@@ -279,7 +279,9 @@ impl AnyMachine for BatchingServer {
         self.is_holding = self.may_hold && !self.is_holding && self.dice.below(8) == 0;
         if !self.is_holding {
             self.correct.flush(&mut self.outputs);
-            self.outputs.drain().for_each(|output| outputs.put(output));
+            for output in self.outputs.drain() {
+                outputs.put(output);
+            }
         }
     }
 

@@ -35,7 +35,7 @@ pub(super) enum NodeLine {
 /// The senders that a node may name in its lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Speaker {
-    /// Only itself. The node is built in, whose messages are valid JSON.
+    /// Only itself. The node is built in, so its messages are valid JSON.
     BuiltIn,
     /// Only itself.
     Itself,

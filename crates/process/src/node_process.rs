@@ -50,7 +50,7 @@ impl NodeProcess {
         }
     }
 
-    /// Returns whether this is a built-in program. Those write nothing between two steps, and no other
+    /// Returns whether this is a built-in program. Such programs write nothing between two steps, and no other
     /// process has their pipes.
     #[must_use]
     pub fn is_built_in(self) -> bool {

@@ -1,6 +1,6 @@
 //! Starts nodes as processes, each in a process group of its own.
 //!
-//! `launcher.rs` starts nodes that read and writes lines, and `starting.rs` finds out how user programs run.
+//! `launcher.rs` starts nodes that read and write lines, and `starting.rs` finds out how user programs run.
 //! Programs with a network of their own are started here.
 
 use std::cell::{OnceCell, RefCell};
@@ -623,7 +623,7 @@ impl Processes {
     }
 
     /// Returns the directories that stay shared even if they are in `/tmp`, which each node has of its own: nodes and
-    /// the user exchange files in them. `folder` is where the program begins. A directory that this user cannot reach
+    /// the user exchange files in them. `directory` is where the program begins. A directory that this user cannot reach
     /// is left out.
     fn shared_directories(&self, directory: Option<&str>) -> Vec<RawPath> {
         let shared = [Some(Path::new(".")), Some(self.nodes.as_path()), directory.map(Path::new)];

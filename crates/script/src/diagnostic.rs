@@ -140,7 +140,9 @@ impl DiagnosticReport {
         self.lines = source.lines_of(&self.lines.keys().copied().collect());
         for mistake in &mut self.shown {
             mistake.place = before.place(mistake.place);
-            mistake.also.iter_mut().for_each(|(also, _)| *also = before.place(*also));
+            for (also, _) in mistake.also.iter_mut() {
+                *also = before.place(*also);
+            }
             if let Some(line) = self.lines.get(&mistake.place.line) {
                 *mistake = mistake.clone().name_disguised(line);
             }

@@ -160,7 +160,9 @@ impl JoinedNodes {
     /// Returns the nodes of a cluster by hand: its servers, and the node of the console. No line joins them.
     pub(super) fn given(nodes: impl IntoIterator<Item = NodeName>, nowhere: SourceSpan) -> Self {
         let mut given = Self { numbering: Numbering::PerKind, membership: Membership::Given, ..Self::default() };
-        nodes.into_iter().for_each(|node| given.join(node, false, nowhere));
+        for node in nodes {
+            given.join(node, false, nowhere);
+        }
         given
     }
 

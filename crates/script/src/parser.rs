@@ -203,7 +203,9 @@ impl<A> LineParser<A> {
                 Some(Some(without_control_characters(line.text).into()))
             } else {
                 self.comment = None;
-                self.read_line(line).into_iter().for_each(|statement| parsed.add_statement(line.text, statement));
+                for statement in self.read_line(line) {
+                    parsed.add_statement(line.text, statement);
+                }
                 if std::mem::take(&mut self.has_defined) {
                     parsed.forget_lines();
                 }
@@ -460,7 +462,9 @@ impl<A> LineParser<A> {
                 let may_join = (kind == NodeKind::Node) == command.parameters.iter().all(|one| one.key().is_none());
                 let assumed = if is_sound || !may_join { 0 } else { most };
                 let numbers = new.numbers.get(&kind).cloned().unwrap_or(first..first + assumed);
-                numbers.for_each(|number| self.known.nodes.join(NodeName { kind, number }, false, place));
+                for number in numbers {
+                    self.known.nodes.join(NodeName { kind, number }, false, place);
+                }
             }
         }
         for (way, name) in &new.others {

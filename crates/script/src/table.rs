@@ -160,10 +160,14 @@ impl<A> Script<A> {
         let mut text = String::new();
         let mut line = |what: &str| text.extend([what, "\n"]);
         for (index, statement) in self.statements.iter().enumerate() {
-            self.remarks.before(index).for_each(|remark| line(&remark));
+            for remark in self.remarks.before(index) {
+                line(&remark);
+            }
             line(&format!("{}{}", statement.canonical(), self.remarks.behind(index)));
         }
-        self.remarks.before(self.statements.len()).for_each(|remark| line(&remark));
+        for remark in self.remarks.before(self.statements.len()) {
+            line(&remark);
+        }
         text
     }
 }

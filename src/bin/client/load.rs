@@ -65,7 +65,7 @@ fn show_progress(end: LoadEnd, count: u64, elapsed_us: u64) {
             show_progress_bar(count, total, 40, &format!("{count}/{total} operations, {rate}/s"));
         }
         LoadEnd::After(span) => {
-            show_progress_bar(elapsed_us, span.0, 40, &format!("{}s elapsed", elapsed_us / 1_000_000))
+            show_progress_bar(elapsed_us, span.0, 40, &format!("{}s elapsed", elapsed_us / 1_000_000));
         }
     }
 }

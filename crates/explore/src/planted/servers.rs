@@ -44,7 +44,9 @@ impl<B: Bug> AnyMachine for Planted<B> {
         let mut of_step = Outputs::default();
         self.bug.take(&mut *self.correct, now, input, &mut of_step)?;
         self.correct.flush(&mut of_step);
-        of_step.drain().filter_map(|output| self.bug.alter(output)).for_each(|output| outputs.put(output));
+        for output in of_step.drain().filter_map(|output| self.bug.alter(output)) {
+            outputs.put(output);
+        }
         Ok(())
     }
 

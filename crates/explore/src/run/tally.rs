@@ -146,7 +146,9 @@ mod tests {
     fn tallies_add_up_in_any_order_though_types_are_left_out() {
         let sum = |order: [usize; 3]| {
             let mut sum = Tally::default();
-            order.iter().for_each(|first| sum.add(&of_types(*first..first + 40)));
+            for first in order.iter() {
+                sum.add(&of_types(*first..first + 40));
+            }
             sum
         };
         assert_eq!(sum([0, 30, 60]), sum([60, 30, 0]));

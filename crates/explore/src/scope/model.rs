@@ -82,7 +82,9 @@ impl GlobalState {
 
     pub fn hash(&self) -> u128 {
         let mut bytes = Vec::with_capacity(size_of::<Self>() + size_of_val(&*self.in_flight));
-        self.locals.iter().chain([&self.overlaps]).for_each(|number| bytes.extend(number.to_le_bytes()));
+        for number in self.locals.iter().chain([&self.overlaps]) {
+            bytes.extend(number.to_le_bytes());
+        }
         for ModelMessage { link: (from, to), body } in &self.in_flight {
             bytes.extend([from.0, to.0]);
             bytes.extend(body.to_le_bytes());
@@ -239,7 +241,9 @@ impl ScopeModel {
         for node in self.affected(state, transition) {
             let reaction = self.reaction(state, node, &input)?;
             next.locals[node.index()] = reaction.next;
-            reaction.sent.iter().for_each(|message| next.enqueue(*message));
+            for message in reaction.sent.iter() {
+                next.enqueue(*message);
+            }
         }
         next.arriving = next.arriving.filter(|link| next.oldest(*link).is_some());
         Some(next)

@@ -95,7 +95,7 @@ mod tests {
         Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", "first".to_owned()))
     }
 
-    /// Every third run fails as long as the plan.has_command the cut.
+    /// Every third run fails as long as the plan contains the cut.
     #[test]
     fn it_counts_how_often_the_shortest_script_fails() {
         let begun = AtomicUsize::new(0);

@@ -154,9 +154,9 @@ impl<'a> LinePlacer<'_, 'a> {
         for slot in of_block.slots.clone() {
             let TemplateLine { line, pattern, block: _ } = &template.slots[slot];
             if unmatched.missing.contains(line) {
-                self.place_missing(slot, self.bindings.describe(pattern.names()))
+                self.place_missing(slot, self.bindings.describe(pattern.names()));
             } else {
-                self.place_kept(slot)
+                self.place_kept(slot);
             }
         }
         for line in unmatched.extra {

@@ -39,7 +39,9 @@ fn a_console_by_hand_reads_what_was_typed() {
 #[test]
 fn a_canonical_line_means_the_same() {
     let mut parser = LineParser::new(&TABLE);
-    NODES.lines().for_each(|line| drop(parser.parse_line(1, line).unwrap()));
+    for line in NODES.lines() {
+        drop(parser.parse_line(1, line).unwrap());
+    }
     parser.parse_line(1, "joinServer 10").unwrap();
     let lines = [
         "c2: Operation(put, 'ö', [None])",
@@ -61,7 +63,9 @@ fn a_canonical_line_means_the_same() {
 #[test]
 fn a_value_is_the_text_of_a_script_or_the_literal_of_a_console() {
     let mut parser = LineParser::new(&TABLE);
-    NODES.lines().for_each(|line| drop(parser.parse_line(1, line).unwrap()));
+    for line in NODES.lines() {
+        drop(parser.parse_line(1, line).unwrap());
+    }
     let mut value = |line: &str| action::<Put>(&parser.parse_line(2, line).unwrap().unwrap()).value.clone();
     assert_eq!(value("put 2 a 1"), Value::text("1"));
     assert_eq!(value("c2: put 'a' 1"), Value::Integer(1));

@@ -71,7 +71,9 @@ impl Printer {
     }
 
     fn remarks<A>(&mut self, script: &Script<A>, index: usize) {
-        script.remarks.before(index).for_each(|line| self.line(&line));
+        for line in script.remarks.before(index) {
+            self.line(&line);
+        }
     }
 }
 

@@ -382,7 +382,9 @@ impl<A> StepWriter<'_, A> {
             (Content::List(nodes), Syntax::Groups) => self.groups(nodes),
             (Content::List(nodes), _) if !syntax.is_one_word() && syntax != Syntax::Text => {
                 if syntax != Syntax::Claim || !self.get_claim(command, nodes) {
-                    nodes.iter().for_each(|node| self.element(command, Syntax::Phrase, node));
+                    for node in nodes.iter() {
+                        self.element(command, Syntax::Phrase, node);
+                    }
                 }
             }
             (Content::Refused, _) => self.line.is_refused = true,

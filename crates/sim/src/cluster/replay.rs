@@ -122,7 +122,7 @@ pub enum ReplayStop {
     /// A node wrote other lines than in the run.
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
-    /// The machine of a recording wrote something else than was recorded.
+    /// The machine of a recording produced output that differs from the recording.
     #[error(
         "line {line}: the node's output in the replay differs from its recorded output\n  recorded: {recorded}\n  \
          replayed: {now}"
@@ -524,7 +524,7 @@ struct NodeByHand {
     machine: Option<Box<dyn AnyMachine>>,
     /// The outputs of the machine since the last flush.
     pending: Outputs,
-    /// What the machine has written or refused, and the recording has to say next.
+    /// What the machine has output or refused, and the recording has to say next.
     expected: VecDeque<String>,
     /// The result, if the recording ends here.
     result: RecordingReplay,

@@ -18,7 +18,7 @@ use crate::experiment::state::{DEFAULT_SEED, Settings};
 /// Parses a script, and gives its statements to `check`.
 ///
 /// # Errors
-/// The errors against the grammar, or else those that `check` finds.
+/// The syntax errors, or else those that `check` finds.
 pub fn parse_checked(
     source: &Source,
     check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>,
@@ -156,7 +156,7 @@ fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic
     )
 }
 
-/// Returns the error of choosing a protocol on the command line although `run` makes servers use TCP or UDP.
+/// Returns the error for choosing a protocol on the command line although `run` makes servers use TCP or UDP.
 fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
     let message = format!("`run` conflicts with --protocol {}: both choose the server program", chosen.name);
     Diagnostic::new(message, run.place).label("these servers use TCP or UDP").help("remove --protocol")

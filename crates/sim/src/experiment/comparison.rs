@@ -80,7 +80,7 @@ pub fn protocols_to_compare(statements: &[Statement]) -> Vec<&'static Protocol> 
     PROTOCOLS.iter().filter(is_one).collect()
 }
 
-/// Returns the error of comparing a script whose servers run a user's own program, because there is no protocol to
+/// Returns the error for comparing a script whose servers run a user's own program, because there is no protocol to
 /// choose.
 #[must_use]
 pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {

@@ -49,7 +49,7 @@ impl Supervisor {
     fn on_order(&mut self, order: SupervisorOrder) -> io::Result<()> {
         match order {
             SupervisorOrder::Execute { number, words, errors_apart } => {
-                self.execute(number, errors_apart, &words, Stdio::null())?
+                self.execute(number, errors_apart, &words, Stdio::null())?;
             }
             SupervisorOrder::KillCommand { number } => self.kill_command(number)?,
             SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,

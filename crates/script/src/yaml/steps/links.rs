@@ -47,7 +47,9 @@ impl<A> StepWriter<'_, A> {
         if let Some(Entry { value, .. }) = between {
             match &value.content {
                 Content::List(ends) if ends.len() == 2 => {
-                    ends.iter().for_each(|end| self.argument(command, Syntax::Nodes, end));
+                    for end in ends.iter() {
+                        self.argument(command, Syntax::Nodes, end);
+                    }
                 }
                 _ => self.refuse(
                     value.place,

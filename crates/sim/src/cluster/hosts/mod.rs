@@ -205,7 +205,7 @@ pub trait Spawner {
         Ok(())
     }
 
-    /// Replaces the placeholders in a user text, such as `{name}`, by those of a server.
+    /// Replaces the placeholders in text from the script, such as `{name}`, by those of a server.
     fn fill_in(&self, word: &str, server: NodeName) -> String {
         fill_in(word, server)
     }

@@ -67,7 +67,7 @@ impl Waits {
         }
     }
 
-    /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was reported.
+    /// Reports a wait whose time the caller measures, if it has lasted long enough. Returns whether it was reported.
     pub fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
         let notices = self.notices().filter(|notices| waited >= notices.notice_delay);
         notices.map(|mut notices| notices.tell(&awaited())).is_some()

@@ -22,7 +22,7 @@ use crate::cluster::simulation::state::SimulatedCluster;
 
 /// The most events that are examined in virtual time. It is small, because they are examined again at each event.
 const LOOK_AHEAD: usize = 32;
-/// The most events that are examined in real time. They are then executed together, which takes some
+/// The most events that are examined in a real-time run. They are then executed together, which takes some
 /// milliseconds.
 const LOOK_AHEAD_IN_REAL_TIME: usize = 512;
 

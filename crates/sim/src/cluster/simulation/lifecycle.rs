@@ -219,7 +219,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Replaces the placeholders in a user text by those of a server: `{name}`, and for servers with a network
+    /// Replaces the placeholders in text from the script by those of a server: `{name}`, and for servers with a network
     /// of their own also `{address}` and others.
     #[must_use]
     pub fn fill_in(&self, word: &str, server: NodeName) -> String {

@@ -122,7 +122,7 @@ impl SimulatedCluster {
     /// If an observer fails.
     pub fn release(&mut self, link: LinkEnds, kind: Option<&str>) -> Result<bool, RunError> {
         let was_held = self.switch.release(link, kind);
-        // The link as a whole may still be held, by a command without a type. Then nothing continues yet.
+        // The link as a whole may still be held, by a command without a type. Then no message is released yet.
         if self.switch.is_held(link) {
             return Ok(was_held);
         }

@@ -14,7 +14,7 @@ use crate::cluster::queue::DeferredControl;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 
-/// How late a client may report a result in real time. It shares the machine with other nodes and other programs.
+/// How late a client may report a result in a real-time run. It shares the machine with other nodes and other programs.
 const LATENESS_IN_REAL_TIME: Span = Span::milliseconds(30_000);
 
 /// Identifies an operation of a client.

@@ -70,7 +70,7 @@ impl RunVerdict {
         Self { verdict: Some(Verdict::Undecided), ..Self::nothing(text) }
     }
 
-    /// Returns a result without a verdict. `why` says what was missing to check.
+    /// Returns a result without a verdict. `why` says why nothing could be checked.
     fn nothing(why: impl Into<String>) -> Self {
         Self { verdict: None, text: why.into(), problems: Vec::new(), kind: None }
     }
@@ -279,7 +279,7 @@ impl RunCheck {
     }
 }
 
-/// Executes the checks of all properties that the servers promise. Checks without anything to check are left out.
+/// Executes the checks of all properties that the servers promise. Checks without evidence are left out.
 fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
     let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);

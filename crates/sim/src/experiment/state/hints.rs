@@ -1,4 +1,4 @@
-//! Tells the user of errors of a program that no check names, such as an exception in a thread.
+//! Tells the user about bugs in a program that no check names, such as an exception in a thread.
 //!
 //! Each hint is reported once: below the next finding, or else as a gap. That is no event, so
 //! the transcript and the trace of a run that passes do not depend on hints.

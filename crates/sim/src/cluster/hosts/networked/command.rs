@@ -1,4 +1,4 @@
-//! Commands of a script that run in the namespaces of a node, besides its program.
+//! Commands of a script that run in the namespaces of a node, alongside its program.
 
 use std::cell::OnceCell;
 use std::fs::File;
