@@ -203,7 +203,7 @@ impl<A> LineParser<A> {
                 Some(Some(without_control_characters(line.text).into()))
             } else {
                 self.comment = None;
-                for statement in self.read_line(line) {
+                if let Some(statement) = self.read_line(line) {
                     parsed.add_statement(line.text, statement);
                 }
                 if std::mem::take(&mut self.has_defined) {
