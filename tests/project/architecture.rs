@@ -23,7 +23,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["wire"],
             &["machine"],
             &["trace"],
-            &["addresses", "gateway", "late_output", "run_directory"],
+            &["addresses", "gateway", "late_output", "node_options", "run_directory"],
         ],
     ),
     ("crates/checker/src", &[&["history"], &["consistency"], &["workload"]]),
@@ -103,6 +103,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "time::Duration",
         &[
             "crates/container",
+            "crates/explore/src/search/processes.rs",
             "crates/process",
             "crates/realtime",
             "crates/sim/src/cluster/hosts",

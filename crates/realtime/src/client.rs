@@ -22,7 +22,7 @@ use crate::cluster::servers_in_words;
 use crate::engine::{Engine, FatalError};
 use crate::frame::{self, Frame, ServerStatus};
 use crate::nomination::Nominee;
-use crate::options::{NodeOptions, RemarkPrinter};
+use crate::options::{RemarkPrinter, StandaloneOptions};
 use crate::peers::{PeerEvent, Peers};
 use crate::recording::Recorder;
 use crate::system::{self, RealClock, Signals};
@@ -71,7 +71,7 @@ pub type ServerWatcher = Box<dyn Fn(ServerNotice)>;
 /// # Errors
 /// The client cannot start, or cannot continue.
 pub fn run(
-    options: NodeOptions,
+    options: StandaloneOptions,
     remarks: RemarkPrinter,
     begun: impl FnOnce(ClientHandle) -> Result<(), SystemError> + 'static,
 ) -> Result<ClientExit, FatalError> {
@@ -96,7 +96,7 @@ pub fn run(
 /// # Errors
 /// The client cannot start, or cannot continue.
 pub async fn run_here(
-    options: NodeOptions,
+    options: StandaloneOptions,
     remarks: RemarkPrinter,
     commands: mpsc::Receiver<ClientCommand>,
 ) -> Result<Verdict, FatalError> {
@@ -105,7 +105,7 @@ pub async fn run_here(
 
 /// Runs a client as [`run_here`] does, and tells `watcher` what the client notices about the servers.
 pub async fn run_watched(
-    options: NodeOptions,
+    options: StandaloneOptions,
     remarks: RemarkPrinter,
     watcher: ServerWatcher,
     commands: mpsc::Receiver<ClientCommand>,
@@ -141,7 +141,7 @@ impl ClientHandle {
 
 /// A client that runs.
 struct Client {
-    options: NodeOptions,
+    options: StandaloneOptions,
     remarks: RemarkPrinter,
     watcher: ServerWatcher,
     session: u64,
@@ -182,7 +182,7 @@ struct Invocation {
 }
 
 impl Client {
-    fn begin(options: NodeOptions, remarks: RemarkPrinter) -> Result<Self, FatalError> {
+    fn begin(options: StandaloneOptions, remarks: RemarkPrinter) -> Result<Self, FatalError> {
         let recorder = options.recording.as_ref().map(|path| Recorder::create(path, Rc::clone(&remarks)));
         let session = system::session_number()?;
         let mut peers = Peers::new(&options, Some(session), Rc::clone(&remarks));
@@ -302,7 +302,7 @@ impl Client {
     fn start_machine(&mut self, delay: Span) -> Result<(), FatalError> {
         self.peers.delay = delay;
         (self.watcher)(ServerNotice::Delay(delay));
-        let NodeOptions { node, cluster, protocol, .. } = &self.options;
+        let StandaloneOptions { node, cluster, protocol, .. } = &self.options;
         let mut program = node::client_in_session(protocol.consistency, self.session);
         if let Some(recorder) = self.recorder.take() {
             program = recorder.record(program, Some(self.session), protocol.name);

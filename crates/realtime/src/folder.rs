@@ -20,7 +20,7 @@ use splitbrain_protocols::node::log::{FolderError, LockedFolder, LogError, Opene
 
 use crate::founding::{DiskNumber, DiskStanding, Founding, Quorum};
 use crate::members::{MemberMismatch, RecordedMembers};
-use crate::options::NodeOptions;
+use crate::options::StandaloneOptions;
 use crate::system;
 
 /// The version of the format of `founding.json`.
@@ -175,7 +175,7 @@ impl ServerFolder {
     ///
     /// # Errors
     /// The directory belongs to another server or member set, is damaged, or cannot be read or written.
-    pub fn open(path: &Path, options: &NodeOptions, quorum: Quorum) -> Result<Self, ServerFolderError> {
+    pub fn open(path: &Path, options: &StandaloneOptions, quorum: Quorum) -> Result<Self, ServerFolderError> {
         create_durably(path)?;
         let folder = Rc::new(LockedFolder::open(path)?);
         let place = path.join(NAME);
@@ -217,7 +217,7 @@ impl ServerFolder {
     }
 
     /// Compares the members that the options name with those that the directory records, if it records any.
-    fn check_members(&mut self, options: &NodeOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
+    fn check_members(&mut self, options: &StandaloneOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
         let saved = self.read_members()?;
         self.unsaved_members = saved.is_none().then(|| options.cluster.servers().collect());
         let founders = self.file.founding.as_ref().map(|founding| founding.disks.keys().copied().collect());
@@ -375,8 +375,8 @@ mod tests {
     use crate::cluster::ClusterAddresses;
     use crate::options::ShownMessages;
 
-    fn options(number: u32, protocol: &str) -> NodeOptions {
-        NodeOptions {
+    fn options(number: u32, protocol: &str) -> StandaloneOptions {
+        StandaloneOptions {
             node: NodeName::server(number),
             cluster: ClusterAddresses::on_this_machine(3, 8000).unwrap(),
             protocol: Protocol::named(protocol).unwrap(),

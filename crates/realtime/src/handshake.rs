@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::members_in_words;
 use crate::founding::DiskStanding;
-use crate::options::NodeOptions;
+use crate::options::StandaloneOptions;
 use splitbrain_core::base::{NodeName, Span};
 
 /// The first word of every introduction, in all versions.
@@ -76,7 +76,7 @@ impl Handshake {
     /// Returns the introduction of a node. `session` is the number of a client's session. A server adds the state of
     /// its disk later.
     #[must_use]
-    pub fn of(options: &NodeOptions, session: Option<u64>) -> Self {
+    pub fn of(options: &StandaloneOptions, session: Option<u64>) -> Self {
         Self {
             version: ProtocolVersion::ours(),
             cluster: options.cluster.name.clone(),

@@ -25,7 +25,7 @@ pub enum ShownMessages {
 
 /// The options that servers and clients have in common.
 #[derive(Clone, Debug)]
-pub struct NodeOptions {
+pub struct StandaloneOptions {
     /// The name of the node.
     pub node: NodeName,
     /// The servers of the cluster.

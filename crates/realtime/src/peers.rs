@@ -18,7 +18,7 @@ use crate::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, Inb
 use crate::dialing::Dialer;
 use crate::frame::{self, AnswerFrame, ClientFrame, Frame};
 use crate::handshake::{Handshake, HandshakeError};
-use crate::options::{NodeOptions, RemarkPrinter, ShownMessages};
+use crate::options::{RemarkPrinter, ShownMessages, StandaloneOptions};
 use crate::timer_queue::TimerQueue;
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::machine::{Message, Payload};
@@ -94,7 +94,7 @@ pub enum PeerEvent {
 impl Peers {
     /// Returns the peers of a node that has no connections yet.
     #[must_use]
-    pub fn new(options: &NodeOptions, session: Option<u64>, remarks: RemarkPrinter) -> Self {
+    pub fn new(options: &StandaloneOptions, session: Option<u64>, remarks: RemarkPrinter) -> Self {
         Self {
             own: Handshake::of(options, session),
             inbox: Rc::default(),

@@ -12,7 +12,7 @@ use splitbrain_diagram::{TimedOutcome, Timeline};
 use splitbrain_realtime::bounds;
 use splitbrain_realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_watched};
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::{NodeOptions, RemarkPrinter};
+use splitbrain_realtime::options::{RemarkPrinter, StandaloneOptions};
 use splitbrain_realtime::system::{self, RealClock, Signals};
 use tokio::sync::Barrier;
 use tokio::task::spawn_local;
@@ -35,7 +35,7 @@ pub const CLIENTS: u32 = 1000;
 /// The options of a load.
 pub struct Load {
     /// The options of every client, except for its name.
-    pub options: NodeOptions,
+    pub options: StandaloneOptions,
     /// The number of clients.
     pub clients: u32,
     /// When the load ends.
@@ -199,7 +199,7 @@ impl LoadRun {
 
     /// Runs one client, until its part of the load is done or it fails.
     async fn client(self: Rc<Self>, client: NodeName) -> Result<(), FatalError> {
-        let options = NodeOptions { node: client, ..self.load.options.clone() };
+        let options = StandaloneOptions { node: client, ..self.load.options.clone() };
         let (handle, commands) = ClientHandle::new();
         let (remarks, watcher) = self.listeners(client);
         let mut session = spawn_local(run_watched(options, remarks, watcher, commands));

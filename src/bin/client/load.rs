@@ -7,7 +7,7 @@ use std::rc::Rc;
 use splitbrain_console::{erase_progress, show_progress_bar};
 use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted};
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_standalone::arguments::{BenchArguments, BenchFormat};
 use splitbrain_standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 
@@ -22,7 +22,7 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
     let end = arguments.operations.map_or(LoadEnd::After(arguments.duration), LoadEnd::Operations);
     let load = Load {
         // With a delay of 0, the clients take over the delay of the servers.
-        options: NodeOptions { delay: Span(0), ..options },
+        options: StandaloneOptions { delay: Span(0), ..options },
         clients: arguments.clients,
         end,
         value_bytes: usize::try_from(arguments.value_size).expect("it is bounded"),

@@ -13,7 +13,7 @@ use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::{PROTOCOLS, node};
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_standalone::arguments::{ClientArguments, ClientSubcommand};
 use splitbrain_standalone::console;
 
@@ -45,7 +45,7 @@ fn main() -> ExitCode {
             let options = arguments.cluster.options(NodeName::client(id)).map_err(FatalError::from);
             let (shown_messages, recording) = (arguments.debug.shown, arguments.record);
             let timeout = arguments.timeout.map(Span::seconds);
-            let options = options.map(|options| NodeOptions { shown_messages, recording, timeout, ..options });
+            let options = options.map(|options| StandaloneOptions { shown_messages, recording, timeout, ..options });
             console::exit(options.and_then(console::run_client))
         }
         (None, None) if std::io::stdin().is_terminal() => ClientArguments::command()

@@ -14,7 +14,7 @@ use splitbrain_protocols::{PROTOCOLS, Protocol, node};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::folder::{ServerFolder, ServerFolderError};
 use splitbrain_realtime::founding::Quorum;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_realtime::server::ServerOptions;
 use splitbrain_standalone::arguments::ServerArguments;
 use splitbrain_standalone::console;
@@ -34,7 +34,7 @@ fn main() -> ExitCode {
 fn serve(id: u32, arguments: ServerArguments) -> Result<Verdict, FatalError> {
     let ServerArguments { id: _, cluster, listen, data, reads, prevote, found, debug, record } = arguments;
     let node = NodeName::server(id);
-    let options = NodeOptions { shown_messages: debug.shown, recording: record, ..cluster.options(node)? };
+    let options = StandaloneOptions { shown_messages: debug.shown, recording: record, ..cluster.options(node)? };
     let address = options.cluster.address_of(node)?;
     let known = "the argument parser offers only names that are known";
     let server = ServerOptions {

@@ -29,7 +29,7 @@ use crate::engine::{Engine, FatalError};
 use crate::folder::ServerFolder;
 use crate::founding::{Founders, Quorum};
 use crate::frame::{self, Frame, ServerStatus};
-use crate::options::{NodeOptions, RemarkPrinter};
+use crate::options::{RemarkPrinter, StandaloneOptions};
 use crate::peers::{PeerEvent, Peers};
 use crate::recording::Recorder;
 use crate::server::gossip::Exchanges;
@@ -56,7 +56,7 @@ pub struct ServerOptions {
 /// # Errors
 /// The server cannot start, or cannot continue.
 pub fn serve(
-    options: NodeOptions,
+    options: StandaloneOptions,
     server: ServerOptions,
     remarks: RemarkPrinter,
     begun: impl FnOnce(ServerHandle) -> Result<(), SystemError> + 'static,
@@ -106,7 +106,7 @@ fn who_can_join(address: &ServerAddress, place: SocketAddr) -> Option<String> {
 
 /// A running server.
 pub struct RunningServer {
-    options: NodeOptions,
+    options: StandaloneOptions,
     protocol_options: ProtocolOptions,
     remarks: RemarkPrinter,
     recorder: Option<Recorder>,
@@ -132,7 +132,11 @@ pub struct RunningServer {
 }
 
 impl RunningServer {
-    async fn begin(options: NodeOptions, server: ServerOptions, remarks: RemarkPrinter) -> Result<Self, FatalError> {
+    async fn begin(
+        options: StandaloneOptions,
+        server: ServerOptions,
+        remarks: RemarkPrinter,
+    ) -> Result<Self, FatalError> {
         let ServerOptions { folder: path, listen, quorum, protocol_options } = server;
         // The directory comes first: a refused start must not leave a recording behind.
         let folder = ServerFolder::open(&path, &options, quorum)?;
@@ -321,7 +325,7 @@ impl RunningServer {
 
     /// Starts the machine with the records on the disk.
     fn start_machine(&mut self) -> Result<(), FatalError> {
-        let NodeOptions { node, cluster, protocol, delay, .. } = &self.options;
+        let StandaloneOptions { node, cluster, protocol, delay, .. } = &self.options;
         let mut program = node::server(protocol);
         if let Some(recorder) = self.recorder.take() {
             program = recorder.record(program, None, protocol.name);

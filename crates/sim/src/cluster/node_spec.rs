@@ -52,7 +52,7 @@ pub struct NodeSpec {
 pub enum OptionRequirement {
     /// A program that uses TCP or UDP.
     Network,
-    /// The same, for an option that suits `network=localhost` as well as `network=ip`.
+    /// The option `network`, for which `localhost` is as suitable as `ip`.
     NetworkChoice,
     /// The supervisor, and therefore virtual time.
     Supervisor,

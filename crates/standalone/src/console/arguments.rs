@@ -8,7 +8,7 @@ use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::{NodeKind, NodeName, Span, limits, whole_number};
 use splitbrain_protocols::Protocol;
 use splitbrain_realtime::cluster::{AddressError, ClusterAddresses};
-use splitbrain_realtime::options::{NodeOptions, ShownMessages};
+use splitbrain_realtime::options::{ShownMessages, StandaloneOptions};
 
 /// The protocol of servers if the command line names none.
 const PROTOCOL: &str = "multi-paxos";
@@ -97,14 +97,14 @@ impl ClusterArguments {
     ///
     /// # Panics
     /// Never: the default protocol exists.
-    pub fn options(&self, node: NodeName) -> Result<NodeOptions, AddressError> {
+    pub fn options(&self, node: NodeName) -> Result<StandaloneOptions, AddressError> {
         let cluster = match &self.cluster {
             Some(file) => ClusterAddresses::in_file(file),
             None => ClusterAddresses::on_this_machine(self.servers, self.port),
         };
         let protocol = self.protocol().unwrap_or_else(|| Protocol::named(PROTOCOL).expect("it is one of ours"));
         let delay = self.delay;
-        Ok(NodeOptions {
+        Ok(StandaloneOptions {
             node,
             cluster: cluster?,
             protocol,

@@ -14,7 +14,7 @@ use splitbrain_core::wire::{Completion, printed};
 use splitbrain_realtime::bounds;
 use splitbrain_realtime::client::{self, ClientCommand, ClientExit, ClientHandle};
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 use tokio::sync::oneshot;
 
 use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
@@ -24,7 +24,7 @@ use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLin
 ///
 /// # Errors
 /// The terminal cannot be used.
-pub fn run_client(options: NodeOptions) -> Result<Verdict, FatalError> {
+pub fn run_client(options: StandaloneOptions) -> Result<Verdict, FatalError> {
     let (console, terminal) = Console::open(&options)?;
     let printer = console.printer.clone();
     let patience = Duration::from_micros(bounds::remark_after(options.delay).0);

@@ -30,7 +30,7 @@ use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_host::signals;
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 
 /// A server or client, as its console sees it.
 trait ConsoleNode: Send + 'static {
@@ -67,7 +67,7 @@ struct Console {
 
 impl Console {
     /// Opens the console of a node. The returned terminal must be kept until the node has left.
-    fn open(options: &NodeOptions) -> Result<(Self, Terminal), SystemError> {
+    fn open(options: &StandaloneOptions) -> Result<(Self, Terminal), SystemError> {
         let servers: Vec<_> = options.cluster.servers().collect();
         let mut reader = ConsoleReader::new(options.node, &servers);
         if options.node.is_server() {

@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::wire::control::{InspectOk, Part};
 use splitbrain_core::wire::printed::{self, CutDirection};
 use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_realtime::server::{self, RunningServer, ServerHandle, ServerOptions};
 use splitbrain_sim::experiment::ShownState;
 
@@ -19,7 +19,7 @@ use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLin
 ///
 /// # Errors
 /// The terminal cannot be used.
-pub fn run_server(options: NodeOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
+pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
     let (console, terminal) = Console::open(&options)?;
     let (node, printer) = (options.node, console.printer.clone());
     let result = server::serve(options, server, printer.remarks(), move |server| {

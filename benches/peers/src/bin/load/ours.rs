@@ -13,7 +13,7 @@ use splitbrain_protocols::Protocol;
 use splitbrain_protocols::node::DEFAULT_CLUSTER;
 use splitbrain_realtime::client::{ClientHandle, run_here};
 use splitbrain_realtime::cluster::ClusterAddresses;
-use splitbrain_realtime::options::{NodeOptions, RemarkPrinter, ShownMessages};
+use splitbrain_realtime::options::{RemarkPrinter, ShownMessages, StandaloneOptions};
 use tokio::task::spawn_local;
 
 use crate::system::{Connecting, Failure};
@@ -67,7 +67,7 @@ fn begin(node: NodeName, cluster: ClusterAddresses, protocol: &'static Protocol)
         1 => Rc::new(|text| eprintln!("load: client 1: {text}")),
         _ => Rc::new(|_| {}),
     };
-    let options = NodeOptions {
+    let options = StandaloneOptions {
         node,
         cluster,
         protocol,
