@@ -268,7 +268,12 @@ impl SearchReport {
     fn computed_digest(&self) -> Digest {
         let found: Vec<_> =
             self.found.iter().map(|ReportedSchedule { seed, kind, script, .. }| (seed, kind, script)).collect();
-        let searched = (&self.release, &self.search, &self.shard);
+        // A new version must not change the digest of the same result. Stored digests cover the first version number.
+        let release = match self.release.split_once('+') {
+            Some((_, schedules)) => format!("0.1.0+{schedules}"),
+            None => self.release.clone(),
+        };
+        let searched = (&release, &self.search, &self.shard);
         let all = (searched, self.schedules, &self.schedules_of_shards, found, &self.coverage);
         Digest(xxh3_128(&serde_json::to_vec(&all).expect("texts and numbers")))
     }
