@@ -86,12 +86,14 @@ impl RunFailure {
 }
 
 /// The failure of an invariant.
+#[doc(hidden)]
 impl From<Flaw> for RunFailure {
     fn from(Flaw { kind, text }: Flaw) -> Self {
         Self { cause: FailureCause::Check, kind, text }
     }
 }
 
+#[doc(hidden)]
 impl From<RunFailure> for Flaw {
     fn from(RunFailure { kind, text, .. }: RunFailure) -> Self {
         Self { kind, text }

@@ -105,6 +105,7 @@ impl Display for FailingSchedule {
     }
 }
 
+#[doc(hidden)]
 impl From<Counterexample> for FailingSchedule {
     fn from(Counterexample { seed, plan, failure, uses_wall_clock }: Counterexample) -> Self {
         Self { seed, script: plan.to_string(), flaw: failure.into(), uses_wall_clock, source: DrawingSource::default() }
