@@ -4,7 +4,6 @@ use std::io::{self, Write as _};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
 use std::thread::available_parallelism;
 
 use splitbrain_core::base::{NodeName, Verdict};
@@ -132,27 +131,27 @@ impl Cluster {
     /// Switches kinds of faults on for [`Cluster::explore`].
     #[must_use]
     pub fn with_faults(self, faults: &[ScheduleFault]) -> Self {
-        Self { switches: faults.iter().copied().fold(self.switches, SearchSwitches::with_fault), ..self }
+        Self { switches: self.switches.with_faults(faults, true), ..self }
     }
 
     /// Switches kinds of faults off for [`Cluster::explore`].
     #[must_use]
     pub fn without_faults(self, faults: &[ScheduleFault]) -> Self {
-        Self { switches: faults.iter().copied().fold(self.switches, SearchSwitches::without_fault), ..self }
+        Self { switches: self.switches.with_faults(faults, false), ..self }
     }
 
     /// Switches checks on: for [`Cluster::explore`], and except for `available` also for [`Cluster::explore_scope`] and
     /// for `verify all` in [`Cluster::run`].
     #[must_use]
     pub fn with_checks(self, checks: &[ScheduleCheck]) -> Self {
-        Self { switches: checks.iter().copied().fold(self.switches, SearchSwitches::with_check), ..self }
+        Self { switches: self.switches.with_checks(checks, true), ..self }
     }
 
     /// Switches checks off: for [`Cluster::explore`], for [`Cluster::explore_scope`], and for `verify all` in
     /// [`Cluster::run`]. A script can still name them.
     #[must_use]
     pub fn without_checks(self, checks: &[ScheduleCheck]) -> Self {
-        Self { switches: checks.iter().copied().fold(self.switches, SearchSwitches::without_check), ..self }
+        Self { switches: self.switches.with_checks(checks, false), ..self }
     }
 
     /// Sets the seed of all random draws in [`Cluster::run`]. It overrides the seed in the script.
@@ -219,24 +218,24 @@ impl Cluster {
         if seeds.is_empty() {
             return Err("the range of seeds is empty".to_owned());
         }
-        let (interruption, tally) = (Interruption::default(), Mutex::new(Tally::default()));
+        let (interruption, mut tally) = (Interruption::default(), Tally::default());
         let watch = |found: &FirstFailure| ServerInvariant::watch(&self.invariants, found);
         let (first, last) = seeds.into_inner();
-        let (found, schedules) = search(&Search {
+        let options = Search {
             seeds: SeedRange::all(first, last),
             jobs: available_parallelism().map_or(1, NonZeroUsize::get),
             findings: 1,
             runner: &|_| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
-            tried: &|tried| tally.lock().expect("no thread panics with it").add(&tried.outcome.tally),
             keep: &|found| found,
             is_over: &|| false,
-        });
+};
+let (found, schedules) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
         if found.is_empty() {
-            self.check_gaps(&tally.into_inner().expect("no thread panics with it"), schedules)?;
+            self.check_gaps(&tally, schedules)?;
         }
         let rerun = |plan: &Plan| {
             // Shrinking proposes nominations, and no other fault that the plan did not have.
-            if !self.switches.draws(ScheduleFault::Nominations) && plan.has_command("nominate") {
+            if !self.switches.draws(ScheduleFault::Nominations) && plan.has_nomination() {
                 return None;
             }
             run_watched_schedule(&plan.to_string(), self.servers(), &interruption, &watch).failure

@@ -4,8 +4,10 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher as _};
 use std::rc::Rc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
+use splitbrain_sim::experiment::{Command, TABLE};
+use splitbrain_script::LineParser;
 use splitbrain::{Cluster, Scope, ScopeEnd, ScopeOutcome};
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Message, Outputs, Setup, Violation};
@@ -74,6 +76,7 @@ fn state_of(run: &LiveRun) -> String {
 
 /// One run of a search without any reduction, and without the code of the search under test.
 struct BruteRun<'r> {
+parser: LineParser<Arc<dyn Command>>,
     run: &'r mut LiveRun,
     protocol: &'static Protocol,
     /// The operations and faults that are left.
@@ -106,7 +109,8 @@ fn brute_force(protocol: &'static Protocol, scope: Scope) -> (BTreeSet<String>, 
         let loss = LossOfWrites::default();
         let mut driver = |run: &mut LiveRun| {
             let (choices, loss) = (&mut choices, loss.clone());
-            BruteRun { run, protocol, left: scope, begun: 0, clients: 0, choices, depth: 0, loss }.go(&mut ends)
+            let parser = LineParser::new(&TABLE);
+BruteRun { run, parser, protocol, left: scope, begun: 0, clients: 0, choices, depth: 0, loss }.go(&mut ends)
         };
         let watch = |_: &FirstFailure| Some(Box::new(loss.clone()) as Box<dyn Observer>);
         let (script, flaw) = drive_schedule(&mut driver, protocol, &Interruption::default(), &watch);
@@ -119,6 +123,14 @@ fn brute_force(protocol: &'static Protocol, scope: Scope) -> (BTreeSet<String>, 
 }
 
 impl BruteRun<'_> {
+fn execute(&mut self, lines: &str) -> Result<(), RunEnd> {
+for line in lines.lines() {
+let statement = self.parser.parse_line(1, line).expect("a valid line").expect("a command");
+self.run.perform_line(statement.into())?;
+}
+Ok(())
+}
+
     fn has_consensus(&self) -> bool {
         self.protocol.consistency == Consistency::Consensus
     }
@@ -142,7 +154,7 @@ impl BruteRun<'_> {
     fn go(mut self, ends: &mut BTreeSet<String>) -> Result<(), RunEnd> {
         let (Scope { servers, operations, .. }, nominate) =
             (self.left, if self.has_consensus() { "nominate s1\n" } else { "" });
-        self.run.execute(&format!(
+        self.execute(&format!(
             "cluster servers={servers} clients={operations}\ndelay * * 0ms\n{nominate}wait 10ms\nhold * *"
         ))?;
         loop {
@@ -156,7 +168,7 @@ impl BruteRun<'_> {
                 Some(Choice::Begin(client, server, operation)) => self.begin(client, server, &operation)?,
                 Some(Choice::Fault(lines)) => {
                     self.left.faults -= 1;
-                    self.run.execute(&lines)?;
+                    self.execute(&lines)?;
                 }
                 // This ends the run without letting time pass.
                 None => return Err(RunEnd::Finding),
@@ -168,7 +180,7 @@ impl BruteRun<'_> {
     fn operations(&self) -> Vec<Choice> {
         let mut choices = Vec::new();
         let clients = (1..=self.clients + 1).map(NodeName::client).filter(|_| self.left.operations > 0);
-        for client in clients.filter(|client| !self.run.runner().is_busy(*client)) {
+        for client in clients.filter(|client| !self.run.runner.is_busy(*client)) {
             let (put, get) = (format!("put {client} x v{}", self.begun + 1), format!("get {client} x"));
             for operation in std::iter::once(put).chain((self.begun > 0).then_some(get)) {
                 choices.extend(self.servers().map(|server| Choice::Begin(client, server, operation.clone())));
@@ -191,8 +203,7 @@ impl BruteRun<'_> {
     fn begin(&mut self, client: NodeName, server: NodeName, operation: &str) -> Result<(), RunEnd> {
         (self.left.operations, self.begun) = (self.left.operations - 1, self.begun + 1);
         self.clients = self.clients.max(client.number);
-        self.run
-            .execute(&format!("leave {client}\njoinClient {client} {server}\nasync o{} = {operation}", self.begun))?;
+        self.execute(&format!("leave {client}\njoinClient {client} {server}\nasync o{} = {operation}", self.begun))?;
         self.deliver(client, server)
     }
 
@@ -208,8 +219,8 @@ impl BruteRun<'_> {
         let order = |other| Some(format!("crash {to} when sends {} to {other}", early?));
         let orders = self.servers().filter(|other| *other != to && self.left.faults > 0).filter_map(order);
         let order = self.choose(std::iter::once(None).chain(orders.map(Some)).collect()).flatten();
-        order.iter().try_for_each(|order| self.run.execute(order))?;
-        self.run.execute(&format!("deliver next 1 {from} -> {to}"))?;
+        order.iter().try_for_each(|order| self.execute(order))?;
+        self.execute(&format!("deliver next 1 {from} -> {to}"))?;
         self.left.faults -= u8::from(order.is_some());
         // A scope has crashes within a step only between a write and its sync.
         let is_outside = order.is_some() && (self.run.cluster().is_alive(to) || !self.loss.0.get());
@@ -218,10 +229,10 @@ impl BruteRun<'_> {
 
     fn restart_and_answer(&mut self) -> Result<(), RunEnd> {
         if let Some(dead) = self.servers().find(|server| !self.run.cluster().is_alive(*server)) {
-            self.run.execute(&format!("release * -> {dead}\nhold * -> {dead}\nrestart {dead}"))?;
+            self.execute(&format!("release * -> {dead}\nhold * -> {dead}\nrestart {dead}"))?;
         }
         while let Some((from, to)) = self.links().into_iter().find(|(_, to)| !to.is_server()) {
-            self.run.execute(&format!("deliver next 1 {from} -> {to}"))?;
+            self.execute(&format!("deliver next 1 {from} -> {to}"))?;
         }
         Ok(())
     }

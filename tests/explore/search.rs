@@ -181,18 +181,17 @@ fn the_first_line_says_what_a_user_would_see() {
 fn nothing_is_found_in_right_servers_though_much_is_tried() {
     let last = SEEDS;
     for protocol in PROTOCOLS {
-        let tally = std::sync::Mutex::new(Tally::default());
-        let (found, _) = search(&Search {
+        let mut tally = Tally::default();
+let options = Search {
             seeds: SeedRange::all(1, last),
             jobs: 2,
             findings: 1,
             runner: &|_| Box::new(|seed| draw(protocol, seed)),
-            tried: &|tried| tally.lock().expect("no thread panics with it").add(&tried.outcome.tally),
             keep: &FailingSchedule::from,
             is_over: &|| false,
-        });
+};
+let (found, _) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
         assert!(found.is_empty(), "under {}: {}", protocol.name, found[0]);
-        let tally = tally.into_inner().expect("no thread panics with it");
         let mut frequent = tally.messages.values().filter(|counts| counts.sent > 1_000).peekable();
         assert!(frequent.peek().is_some(), "{tally}");
         assert!(

@@ -91,11 +91,11 @@ fn fault_of(line: &str) -> Option<ScheduleFault> {
 #[ignore = "slow"]
 fn schedules_have_the_faults_that_are_switched_on_and_no_others() {
     use ScheduleFault::{Crashes, FullDisks, TornWrites, WipedDisks};
-    let none = ScheduleFault::ALL.iter().copied().fold(SearchSwitches::usual(), SearchSwitches::without_fault);
+    let none = SearchSwitches::usual().with_faults(ScheduleFault::ALL, false);
     for &kind in ScheduleFault::ALL {
         let needs_crashes = [FullDisks, TornWrites, WipedDisks].contains(&kind);
         let allowed = if needs_crashes { vec![kind, Crashes] } else { vec![kind] };
-        let switches = allowed.iter().copied().fold(none, SearchSwitches::with_fault);
+        let switches = none.with_faults(&allowed, true);
         let servers = ServersUnderTest { switches, ..(&raft::PROTOCOL).into() };
         let has_kind = |seed: u64| {
             let script = draw_schedule(seed, servers, &Interruption::default(), &|_| None).plan.to_string();

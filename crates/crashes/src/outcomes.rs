@@ -4,11 +4,10 @@
 //! The losses of the first run list all unsynced changes, and so show which outcomes would leave the same files.
 
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskLoss, DiskOperation, KeptChanges};
-use splitbrain_explore::Plan;
+use splitbrain_explore::{Plan, SearchError};
 
 use crate::plan::SeedPlan;
 use crate::runner::{ObservedRun, PointRunner};
-use crate::script::SweepError;
 
 /// One run of a crash point.
 pub(super) struct OutcomeRun {
@@ -24,8 +23,8 @@ pub(super) fn test_point(
     runner: &PointRunner<'_>,
     plan: &SeedPlan,
     call: u64,
-) -> Result<Option<Vec<OutcomeRun>>, SweepError> {
-    let test = |outcome| -> Result<_, SweepError> {
+) -> Result<Option<Vec<OutcomeRun>>, SearchError> {
+    let test = |outcome| -> Result<_, SearchError> {
         let edited = runner.script.at_call(plan.seed, &plan.rewrite, call, outcome);
         let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(None) };
         let lost = run.crashes_of(plan.rewrite.server).nth(plan.earlier_crashes).map(|crash| crash.losses.clone());
@@ -41,12 +40,9 @@ pub(super) fn test_point(
         runs.insert(0, torn);
     }
     let has_names_and_data = unsynced.iter().any(is_data) && !unsynced.iter().all(is_data);
-    for kept in [KeptChanges::Names, KeptChanges::All] {
-        let is_new = match kept {
-            KeptChanges::Nothing => false,
-            KeptChanges::Names => has_names_and_data,
-            KeptChanges::All => runs.iter().all(|one| one.lost.as_ref().is_some_and(|lost| !lost.is_empty())),
-        };
+for kept in [KeptChanges::Names, KeptChanges::All] {
+let all_have_losses = runs.iter().all(|one| one.lost.as_ref().is_some_and(|lost| !lost.is_empty()));
+let is_new = if kept == KeptChanges::Names { has_names_and_data } else { all_have_losses };
         if is_new && runs.iter().all(|one| one.run.failure.is_none()) {
             let Some(next) = test(CrashOutcome::Keeps(kept))? else { return Ok(None) };
             runs.push(next);

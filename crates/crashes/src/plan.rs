@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use splitbrain_explore::SearchError;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::program_disk::DiskCall;
 
 use crate::runner::ObservedRun;
-use crate::script::{CrashRewrite, CrashScript, SweepError};
+use crate::script::{CrashRewrite, CrashScript};
 
 /// The crash points of one seed.
 pub(super) struct SeedPlan {
@@ -38,7 +39,7 @@ impl SeedPlan {
         run: &ObservedRun,
         node: Option<NodeName>,
         calls: &RangeInclusive<u64>,
-    ) -> Result<Self, SweepError> {
+    ) -> Result<Self, SearchError> {
         if let Some(index) = run.unreached.front() {
             return Err(broken(script, seed, run, *index));
         }
@@ -79,7 +80,7 @@ fn choose_server(
     seed: u64,
     run: &ObservedRun,
     node: Option<NodeName>,
-) -> Result<NodeName, SweepError> {
+) -> Result<NodeName, SearchError> {
     let crashed: BTreeSet<_> = run.crashes.iter().filter(|one| one.index.is_some()).map(|one| one.server).collect();
     let names = crashed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let name = &script.name;
@@ -96,13 +97,13 @@ fn choose_server(
         }
         (None, Some(first)) => format!("{name} crashes several servers ({names}); choose one, as in `--node {first}`"),
     };
-    Err(SweepError::Unsuitable(text))
+    Err(SearchError::Invalid(text))
 }
 
 /// Returns the error for a script that fails without the crash of the line with this index.
-fn broken(script: &CrashScript, seed: u64, run: &ObservedRun, index: usize) -> SweepError {
+fn broken(script: &CrashScript, seed: u64, run: &ObservedRun, index: usize) -> SearchError {
     let failure = run.failure.as_ref().map_or("the line was not reached", |failure| &failure.text);
-    SweepError::Unsuitable(format!(
+    SearchError::Invalid(format!(
         "{}: with seed {seed}, the script fails before the crash of `{}`, so no crash point was tested; fix this \
          first:\n  {}",
         script.place(index),

@@ -24,7 +24,7 @@ const KIND_UNDECIDED: &str = "a check cannot decide";
 const KIND_NOT_REPEATED: &str = "the run does not repeat";
 
 /// The result of a sweep. Displayed, it is the report for people.
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 pub struct CrashReport {
     /// The shard, as `I/N`.
     shard: String,
@@ -44,7 +44,7 @@ pub struct CrashReport {
     pub groups: Vec<PointGroup>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 struct CountedSeed {
     seed: u64,
     server: NodeName,
@@ -55,7 +55,7 @@ struct CountedSeed {
 }
 
 /// Points before similar calls, with the same kind of failure.
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 pub struct PointGroup {
     #[serde(flatten)]
     key: GroupKey,
@@ -66,7 +66,7 @@ pub struct PointGroup {
     pub saved: Option<PathBuf>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct GroupKey {
     server: NodeName,
     /// The operation and the file, with `*` for numbers. `None` for the point after the last call.
@@ -77,14 +77,14 @@ struct GroupKey {
     is_undecided: bool,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 struct SeedCalls {
     seed: u64,
     /// Inclusive ranges.
     ranges: Vec<(u64, u64)>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 struct FirstPoint {
     seed: u64,
     number: u64,
@@ -119,15 +119,12 @@ pub(super) struct PointResults {
     pub tested: u64,
     pub failed: u64,
     undecided: u64,
-    groups: BTreeMap<GroupKey, GrowingGroup>,
+/// The numbers of the points of each group, by seed.
+numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
+first_points: BTreeMap<GroupKey, FirstPoint>,
     gaps: BTreeSet<Gap>,
 }
 
-#[derive(Default)]
-struct GrowingGroup {
-    numbers: BTreeMap<u64, BTreeSet<u64>>,
-    first: Option<FirstPoint>,
-}
 
 impl PointResults {
     /// Adds gaps of the whole sweep.
@@ -154,19 +151,11 @@ impl PointResults {
         *if is_undecided { &mut self.undecided } else { &mut self.failed } += 1;
         let (seed, server, number) = (plan.seed, plan.rewrite.server, point.number);
         let before = point.call.as_ref().map(|call| without_numbers(&call.to_string()));
-        let group = self.groups.entry(GroupKey { server, before, kind, line, is_undecided }).or_default();
-        group.numbers.entry(seed).or_default().insert(number);
-        if group.first.as_ref().is_none_or(|first| (seed, number) < (first.seed, first.number)) {
-            let script = edited.to_string();
-            group.first = Some(FirstPoint {
-                seed,
-                number,
-                call: point.call.clone(),
-                lost: lost.clone(),
-                text,
-                script,
-                outcome: *outcome,
-            });
+        let key = GroupKey { server, before, kind, line, is_undecided };
+self.numbers.entry(key.clone()).or_default().entry(seed).or_default().insert(number);
+if self.first_points.get(&key).is_none_or(|first| (seed, number) < (first.seed, first.number)) {
+let (call, lost, script) = (point.call.clone(), lost.clone(), edited.to_string());
+self.first_points.insert(key, FirstPoint { seed, number, call, lost, text, script, outcome: *outcome });
         }
     }
 }
@@ -191,9 +180,14 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
 }
 
 impl CrashReport {
-    pub(super) fn new(plans: &[SeedPlan], (shard, points): (Shard, u64), results: PointResults) -> Self {
-        let PointResults { tested, failed, undecided, groups, gaps } = results;
-        let mut groups: Vec<_> = groups.into_iter().filter_map(|(key, group)| PointGroup::new(key, group)).collect();
+    pub(super) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> Self {
+        let PointResults { tested, failed, undecided, numbers, first_points, gaps } = results;
+let mut groups = Vec::new();
+for (key, first) in first_points {
+let count = numbers[&key].values().map(|numbers| numbers.len() as u64).sum();
+let calls = numbers[&key].iter().map(|(&seed, numbers)| SeedCalls { seed, ranges: ranges(numbers) });
+groups.push(PointGroup { calls: calls.collect(), key, count, first, saved: None });
+}
         groups.sort_by_key(|group| (group.first.seed, group.first.number));
         let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, .. }| CountedSeed {
             seed: *seed,
@@ -202,14 +196,13 @@ impl CrashReport {
             first: *numbers.start(),
             last: *numbers.end(),
         });
-        let vacuous = why_vacuous(plans, (shard, points));
         Self {
             shard: shard.to_string(),
             points,
             tested,
             failed,
             undecided,
-            vacuous,
+vacuous: why_vacuous(plans, shard, points),
             gaps: gaps.into_iter().collect(),
             seeds: seeds.collect(),
             groups,
@@ -241,7 +234,7 @@ impl CrashReport {
     }
 }
 
-fn why_vacuous(plans: &[SeedPlan], (shard, points): (Shard, u64)) -> Option<String> {
+fn why_vacuous(plans: &[SeedPlan], shard: Shard, points: u64) -> Option<String> {
     let Some(first) = plans.first() else { return Some("the disk calls were not counted to the end".to_owned()) };
     if let Some(idle) = plans.iter().find(|plan| plan.numbers.start() == plan.numbers.end()) {
         let since = if idle.earlier_crashes > 0 { "between its last two crashes" } else { "before its crash" };
@@ -254,15 +247,10 @@ fn why_vacuous(plans: &[SeedPlan], (shard, points): (Shard, u64)) -> Option<Stri
         let (seed, start, end) = (first.seed, first.numbers.start(), first.numbers.end());
         return Some(format!("--calls selects no crash point; those of seed {seed} are {start}..{end}"));
     }
-    (points == 0).then(|| format!("shard {shard} has no crash point; use fewer shards"))
+    if points == 0 { Some(format!("shard {shard} has no crash point; use fewer shards")) } else { None }
 }
 
 impl PointGroup {
-    fn new(key: GroupKey, GrowingGroup { numbers, first }: GrowingGroup) -> Option<Self> {
-        let count = numbers.values().map(|numbers| numbers.len() as u64).sum();
-        let calls = numbers.iter().map(|(seed, numbers)| SeedCalls { seed: *seed, ranges: ranges(numbers) }).collect();
-        Some(Self { key, count, calls, first: first?, saved: None })
-    }
 
     /// Returns a part of a file name that tells the group from the others of its script.
     #[must_use]
@@ -280,8 +268,8 @@ impl PointGroup {
 
 impl Display for CrashReport {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        self.groups.iter().try_for_each(|group| writeln!(formatter, "{group}"))?;
-        self.vacuous.iter().try_for_each(|reason| writeln!(formatter, "undecided: {reason}"))?;
+        for group in &self.groups { writeln!(formatter, "{group}")?; }
+if let Some(reason) = &self.vacuous { writeln!(formatter, "undecided: {reason}")?; }
         let Self { points, tested, failed, undecided, .. } = self;
         let of_all = if tested < points { format!(" of {points}") } else { String::new() };
         let seeds = if self.seeds.len() > 1 { format!(", seeds: {}", self.seeds.len()) } else { String::new() };
@@ -294,14 +282,9 @@ impl Display for PointGroup {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         let Self { key, count, calls, first, saved } = self;
         let verdict = if key.is_undecided { "undecided" } else { "failed" };
-        writeln!(
-            formatter,
-            "{verdict}: {} of {} {}",
-            counted(*count, "crash point"),
-            key.server,
-            moment(key.before.as_ref())
-        )?;
-        calls.iter().take(LISTED_SEEDS).try_for_each(|calls| writeln!(formatter, "  {calls}"))?;
+let points = counted(*count, "crash point");
+writeln!(formatter, "{verdict}: {points} of {} {}", key.server, moment(key.before.as_ref()))?;
+for calls in calls.iter().take(LISTED_SEEDS) { writeln!(formatter, "  {calls}")?; }
         if calls.len() > LISTED_SEEDS {
             writeln!(formatter, "  and {}", counted((calls.len() - LISTED_SEEDS) as u64, "more seed"))?;
         }
@@ -318,7 +301,7 @@ impl Display for SeedCalls {
             |(first, last): &(u64, u64)| if first == last { first.to_string() } else { format!("{first}..{last}") };
         let mut parts: Vec<_> = self.ranges.iter().take(LISTED_RANGES).map(range).collect();
         let rest: u64 = self.ranges.iter().skip(LISTED_RANGES).map(|(first, last)| last - first + 1).sum();
-        parts.extend((rest > 0).then(|| format!("and {rest} more")));
+        if rest > 0 { parts.push(format!("and {rest} more")); }
         let noun = if matches!(self.ranges[..], [(first, last)] if first == last) { "call" } else { "calls" };
         write!(formatter, "seed {}, {noun} {}", self.seed, parts.join(", "))
     }
@@ -335,11 +318,11 @@ fn ranges(numbers: &BTreeSet<u64>) -> Vec<(u64, u64)> {
 
 /// Replaces each number by `*`, so that the segments of a log have one name.
 fn without_numbers(text: &str) -> String {
-    let letters: Vec<_> = text.chars().collect();
+    let characters: Vec<_> = text.chars().collect();
     let mut masked = Vec::new();
-    for run in letters.chunk_by(|one, next| one.is_ascii_hexdigit() == next.is_ascii_hexdigit()) {
+    for run in characters.chunk_by(|one, next| one.is_ascii_hexdigit() == next.is_ascii_hexdigit()) {
         let is_number = run.len() >= HEXADECIMAL_DIGITS && run.iter().any(char::is_ascii_digit);
-        masked.extend(run.iter().map(|letter| if is_number || letter.is_ascii_digit() { '*' } else { *letter }));
+        masked.extend(run.iter().map(|c| if is_number || c.is_ascii_digit() { '*' } else { *c }));
     }
     masked.dedup_by(|next, one| (*one, *next) == ('*', '*'));
     masked.into_iter().collect()

@@ -8,17 +8,17 @@ use std::rc::Rc;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink, StopReason};
+use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan};
+use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError, silent_options};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, run_script,
+    OnFinding, Script, ScriptOutcome, run_script,
 };
 
-use crate::script::{CrashScript, SweepError};
+use crate::script::{CrashScript};
 
 /// How many of the last lines of a failed command's output its failure quotes.
 const QUOTED_LINES: usize = 5;
@@ -73,13 +73,13 @@ pub(super) struct PointFailure {
 
 impl PointRunner<'_> {
     /// Runs the script with only its seed changed. Returns `None` if the run was ended early.
-    pub fn count(&self, seed: u64) -> Result<Option<ObservedRun>, SweepError> {
+    pub fn count(&self, seed: u64) -> Result<Option<ObservedRun>, SearchError> {
         let script = self.script.executable(&self.script.plan.with_seed(seed), 0)?;
         self.run(&script, self.script.crashes.iter().copied().collect(), OnFinding::Continue)
     }
 
     /// Runs the script of a crash point, up to its first failure. Returns `None` if the run was ended early.
-    pub fn test(&self, plan: &Plan, replaced: usize) -> Result<Option<ObservedRun>, SweepError> {
+    pub fn test(&self, plan: &Plan, replaced: usize) -> Result<Option<ObservedRun>, SearchError> {
         self.run(&self.script.executable(plan, replaced)?, VecDeque::new(), OnFinding::SkipRest)
     }
 
@@ -88,26 +88,10 @@ impl PointRunner<'_> {
         script: &Script,
         unreached: VecDeque<usize>,
         on_finding: OnFinding,
-    ) -> Result<Option<ObservedRun>, SweepError> {
+    ) -> Result<Option<ObservedRun>, SearchError> {
         let run = Rc::new(RefCell::new(ObservedRun { unreached, ..ObservedRun::default() }));
-        let recorder = CrashRecorder {
-            run: Rc::clone(&run),
-            plan: self.script.plan.clone(),
-            current: None,
-            torn: BTreeSet::new(),
-            has_failed: false,
-        };
-        let options = RunOptions {
-            seed: None,
-            protocol: None,
-            form: OutputForm::Plain,
-            snapshots: SnapshotOutput::Printed,
-            on_finding,
-            spawner: Box::new(self.processes.for_next_run()?),
-            interruption: self.interruption.clone(),
-            out: Sink::new("standard output", io::sink()),
-            err: Sink::new("standard error", io::sink()),
-        };
+        let recorder = CrashRecorder { run: Rc::clone(&run), plan: self.script.plan.clone(), ..Default::default() };
+        let options = silent_options(Box::new(self.processes.for_next_run()?), self.interruption, on_finding);
         let outcome = run_script(script, options, [recorder]);
         if self.interruption.early_end().is_some() {
             return Ok(None);
@@ -147,6 +131,7 @@ fn failure_of(
 }
 
 /// Fills an [`ObservedRun`] from the events of the trace.
+#[derive(Default)]
 struct CrashRecorder {
     run: Rc<RefCell<ObservedRun>>,
     plan: Plan,
@@ -173,15 +158,12 @@ impl CrashRecorder {
         let mut run = self.run.borrow_mut();
         match event {
             ScriptEvent::Command { line, text } => {
-                let is_this = |index: &usize| {
-                    self.plan.lines[*index]
-                        .statement()
-                        .is_some_and(|it| it.place.line == *line && it.canonical() == *text)
-                };
-                let index = run.unreached.front().copied().filter(is_this);
-                run.unreached.retain(|unreached| Some(*unreached) != index);
-                let calls = || run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
-                self.current = index.map(|index| (index, calls()));
+                let next = run.unreached.front().and_then(|index| self.plan.lines[*index].statement());
+self.current = None;
+if next.is_some_and(|next| next.place.line == *line && next.canonical() == *text) {
+let calls = run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
+self.current = run.unreached.pop_front().map(|index| (index, calls));
+}
             }
             ScriptEvent::Settled => {
                 self.current = None;

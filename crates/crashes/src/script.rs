@@ -1,23 +1,13 @@
 //! Checks that a script can test crash points, and edits its plan for one point.
 
-use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::program_disk::{CrashOutcome, KeptChanges};
-use splitbrain_explore::{CrashTrigger, Plan, PlanLine, SelectedServers, ServerAction, is_check};
-use splitbrain_script::Source;
+use splitbrain_explore::{CrashTrigger, Plan, PlanLine, SearchError, SelectedNodes, ServerAction, is_check};
+use splitbrain_script::{Source, SourceSpan};
 use splitbrain_sim::experiment::{
     Script, ScriptedFault, Statement, check, joined_nodes, own_program, parse_checked, seed_of,
 };
 
-/// Why crash points cannot be tested.
-#[derive(Debug, thiserror::Error)]
-pub enum SweepError {
-    /// The script or the options are unsuitable.
-    #[error("{0}")]
-    Unsuitable(String),
-    /// A file or process of this machine has failed.
-    #[error(transparent)]
-    Environment(#[from] SystemError),
-}
 
 /// A script with a plain `crash` line, a restart and a check.
 #[derive(Debug)]
@@ -52,10 +42,10 @@ impl CrashScript {
     ///
     /// # Errors
     /// It runs no program, or lacks the crash, the restart or the check.
-    pub fn new(script: &Script) -> Result<Self, SweepError> {
+    pub fn new(script: &Script) -> Result<Self, SearchError> {
         let name = script.source_name.clone();
         if own_program(&script.statements).is_none() {
-            return Err(SweepError::Unsuitable(format!(
+            return Err(SearchError::Invalid(format!(
                 "{name} has no `run` line, and only supervised programs make disk calls; use `master explore` to \
                  crash the built-in servers"
             )));
@@ -77,7 +67,7 @@ impl CrashScript {
         let server = joined_nodes(&script.statements).into_iter().find(|node| node.is_server());
         let server = server.unwrap_or(NodeName::server(1));
         let Some(first) = prepared.crashes.first() else {
-            return Err(SweepError::Unsuitable(format!(
+            return Err(SearchError::Invalid(format!(
                 "{} has no plain `crash` line (one without `at`, `after` or `when`); after the load, add lines such \
                  as:\n  crash {server}\n  restart {server}\n  {}",
                 prepared.name,
@@ -89,12 +79,12 @@ impl CrashScript {
     }
 
     /// Returns an error unless a restart and a check follow the `crash` line with this index.
-    pub(super) fn check_ending(&self, index: usize, server: NodeName) -> Result<(), SweepError> {
+    pub(super) fn check_ending(&self, index: usize, server: NodeName) -> Result<(), SearchError> {
         if self.last_restart < Some(index) {
             return Err(self.missing_restart(index, server));
         }
         if self.last_check < Some(index) {
-            return Err(SweepError::Unsuitable(format!(
+            return Err(SearchError::Invalid(format!(
                 "{}: nothing is checked after `{}`, so lost data would go unnoticed; after the restart, add an \
                  `expect`, or an `exec` that fails if data is missing:\n  {}",
                 self.place(index),
@@ -105,8 +95,8 @@ impl CrashScript {
         Ok(())
     }
 
-    pub(super) fn missing_restart(&self, index: usize, server: NodeName) -> SweepError {
-        SweepError::Unsuitable(format!(
+    pub(super) fn missing_restart(&self, index: usize, server: NodeName) -> SearchError {
+        SearchError::Invalid(format!(
             "{}: the server is not restarted after `{}`; before the checks, add:\n  restart {server}",
             self.place(index),
             self.plan.lines[index]
@@ -135,7 +125,7 @@ impl CrashScript {
         lines.retain(|line| !injects(line, ScriptedFault::TornDisk(server)));
         lines.push(PlanLine::fault(ServerAction::CrashAt(server, trigger)));
         if !others.is_empty() {
-            lines.push(PlanLine::fault(ServerAction::Crash(SelectedServers::Only(others.clone()))));
+            lines.push(PlanLine::fault(ServerAction::Crash(SelectedNodes::Only(others.clone()))));
         }
         edited.lines.splice(since..=index, lines);
         edited
@@ -143,20 +133,16 @@ impl CrashScript {
 
     /// Returns the script of an edited plan. Messages must refer to the user's script, so its lines keep their numbers,
     /// and new ones get that of the line with the index `replaced`.
-    pub(super) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SweepError> {
+    pub(super) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SearchError> {
         let mut source = Source::empty(self.name.clone());
         for line in &plan.lines {
             source.push_line(&line.to_string());
         }
         let mut script = parse_checked(&source, |statements| check(statements, None))
-            .map_err(|errors| SweepError::Unsuitable(format!("the `crash` line cannot be rewritten:\n{errors}")))?;
+            .map_err(|errors| SearchError::Invalid(format!("the `crash` line cannot be rewritten:\n{errors}")))?;
         for (statement, line) in script.statements.iter_mut().zip(&plan.lines).skip(1) {
             let number = line.statement().map_or(self.line_number(replaced), |original| original.place.line);
-            let mut next = Some(statement);
-            while let Some(statement) = next {
-                statement.place.line = number;
-                next = statement.nested.as_deref_mut();
-            }
+statement.change_places(&|place| SourceSpan { line: number, ..place });
         }
         Ok(script)
     }

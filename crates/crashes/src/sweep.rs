@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use splitbrain_explore::SearchError;
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
@@ -17,7 +18,7 @@ use crate::outcomes::test_point;
 use crate::plan::SeedPlan;
 use crate::report::{CrashReport, PointResults};
 use crate::runner::PointRunner;
-use crate::script::{CrashScript, SweepError};
+use crate::script::{CrashScript};
 
 /// The most seeds of a sweep.
 pub const MOST_SEEDS: u64 = 100_000;
@@ -76,7 +77,7 @@ impl CrashSweep<'_> {
     ///
     /// # Errors
     /// The script fails before its crash or does not fit the options, or the environment fails.
-    pub fn run(&self) -> Result<CrashReport, SweepError> {
+    pub fn run(&self) -> Result<CrashReport, SearchError> {
         let results = Mutex::new(PointResults::default());
         let plans = self.plan(&results)?;
         let all = plans.iter().flat_map(|plan| plan.points.iter().map(move |point| (plan, point)));
@@ -90,11 +91,11 @@ impl CrashSweep<'_> {
             Ok(())
         })?;
         let results = results.into_inner().expect("no thread panics with it");
-        Ok(CrashReport::new(&plans, (self.shard, own.len() as u64), results))
+        Ok(CrashReport::new(&plans, self.shard, own.len() as u64, results))
     }
 
     /// Runs the script once for each seed. Returns no plan if that was interrupted.
-    fn plan(&self, results: &Mutex<PointResults>) -> Result<Vec<SeedPlan>, SweepError> {
+    fn plan(&self, results: &Mutex<PointResults>) -> Result<Vec<SeedPlan>, SearchError> {
         let seeds: Vec<_> = self.seeds.clone().unwrap_or(self.script.seed..=self.script.seed).collect();
         let (plans, points) = (Mutex::new(BTreeMap::new()), AtomicUsize::new(0));
         self.in_parallel(&seeds, &|runner, seed| {
@@ -105,7 +106,7 @@ impl CrashSweep<'_> {
             if points.fetch_add(plan.points.len(), Ordering::Relaxed) + plan.points.len() > MOST_POINTS {
                 let most = grouped(MOST_POINTS as u64);
                 let text = format!("there are more than {most} crash points; select fewer with --calls or --seeds");
-                return Err(SweepError::Unsuitable(text));
+                return Err(SearchError::Invalid(text));
             }
             let mut plans = plans.lock().expect("no thread panics with it");
             plans.insert(*seed, plan);
@@ -121,10 +122,10 @@ impl CrashSweep<'_> {
     fn in_parallel<T: Sync>(
         &self,
         items: &[T],
-        work: &(dyn Fn(&PointRunner<'_>, &T) -> Result<(), SweepError> + Sync),
-    ) -> Result<(), SweepError> {
+        work: &(dyn Fn(&PointRunner<'_>, &T) -> Result<(), SearchError> + Sync),
+    ) -> Result<(), SearchError> {
         let jobs = self.jobs.get().min(items.len());
-        let serve = |worker: &Worker<'_, T, _>| -> Result<(), (usize, SweepError)> {
+        let serve = |worker: &Worker<'_, T, _>| -> Result<(), (usize, SearchError)> {
             let directory = TemporaryDirectory::new_in(self.directory)
                 .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
                 .map_err(|error| (0, error.into()))?;

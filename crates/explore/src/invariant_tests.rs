@@ -24,8 +24,8 @@ use splitbrain_protocols::{BuggyServer, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use test_series::one_of;
 
-use crate::action::SetupAction;
-use crate::nemesis::machines::{DrawnCluster, draw_schedule};
+use crate::action::{Action, ClusterSetup};
+use crate::nemesis::machines::{draw_cluster, draw_schedule};
 use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
 use crate::run::failure::{FirstFailure, Flaw};
@@ -117,7 +117,7 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
         }
         if let Err(InvariantViolation { invariant, found }) = check(self) {
             self.has_stopped = true;
-            self.found.note(Flaw { kind: format!("{invariant:?}"), text: found });
+            self.found.note_at(Time(0), Flaw { kind: format!("{invariant:?}"), text: found });
         }
     }
 
@@ -170,7 +170,7 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
     fn sync(&mut self, index: usize) -> Result<(), InvariantViolation> {
         self.servers[index].has_unsynced_past = false;
         if let Some(DelayedState::Synced(states)) = self.servers[index].delayed.pop_front() {
-            states.iter().try_for_each(|state| self.checker.sync(index, state))?;
+            for state in &states { self.checker.sync(index, state)?; }
         }
         self.show(index)
     }
@@ -302,15 +302,14 @@ impl AnyMachine for BatchingServer {
     }
 }
 
-/// Returns an observer that checks the invariants in a run of this script.
+/// Returns an observer that checks the invariants in a run of this cluster.
 fn checker<S: ProtocolUnderTest>(
-    script: &str,
+cluster: ClusterSetup,
     found: &FirstFailure,
     counts: &Rc<RefCell<RunCounts>>,
 ) -> Option<Box<dyn Observer>> {
-    let size = script.split_once("servers=").and_then(|(_, rest)| rest.split([' ', '\n']).next()?.parse().ok());
-    let reads = if script.contains(" reads=index") { ReadMode::Index } else { ReadMode::Chain };
-    Some(Box::new(InvariantChecker::<S>::new(size.expect("`cluster` has it"), reads, found, counts)))
+    let reads = if cluster.reads_by_index { ReadMode::Index } else { ReadMode::Chain };
+    Some(Box::new(InvariantChecker::<S>::new(cluster.servers as usize, reads, found, counts)))
 }
 
 fn draw_checked<S: ProtocolUnderTest>(
@@ -318,8 +317,8 @@ fn draw_checked<S: ProtocolUnderTest>(
     servers: ServersUnderTest,
     counts: &Rc<RefCell<RunCounts>>,
 ) -> ScheduleOutcome {
-    let head = SetupAction::Cluster(DrawnCluster::draw(servers.protocol, seed).setup).to_string();
-    draw_schedule(seed, servers, &Interruption::default(), &|found| checker::<S>(&head, found, counts))
+    let cluster = draw_cluster(servers.protocol, seed);
+    draw_schedule(seed, servers, &Interruption::default(), &|found| checker::<S>(cluster, found, counts))
 }
 
 fn number_from_environment(name: &str, usual: u64) -> u64 {
@@ -335,9 +334,9 @@ fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
         if let ScheduleOutcome { plan, failure: Some(failure), .. } = draw_checked::<S>(seed, protocol.into(), &counts)
         {
             let run = |plan: &Plan| {
-                let script = &plan.to_string();
-                let watch = |found: &FirstFailure| checker::<S>(script, found, &counts);
-                run_watched_schedule(script, protocol, &Interruption::default(), &watch).failure
+                let cluster = plan.actions().find_map(|it| if let Action::Cluster(it) = it { Some(*it) } else { None });
+                let watch = |found: &FirstFailure| checker::<S>(cluster?, found, &counts);
+                run_watched_schedule(&plan.to_string(), protocol, &Interruption::default(), &watch).failure
             };
             panic!("{}", FailingSchedule::from(Counterexample::new(seed, plan, failure).shrunk(&run)));
         }

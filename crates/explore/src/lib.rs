@@ -27,7 +27,7 @@ mod search;
 mod shrink;
 mod switches;
 
-pub use action::{CrashTrigger, SelectedServers, ServerAction};
+pub use action::{CrashTrigger, SelectedNodes, ServerAction};
 pub use nemesis::machines::{draw_schedule, script_of_seed};
 pub use nemesis::program::{ProgramSchedule, replay_prefix};
 pub use nemesis::table::{FaultKind, FaultKinds};
@@ -38,12 +38,12 @@ pub use run::live::{LiveRun, RunEnd};
 pub use run::panics::catch_quietly;
 pub use run::server_invariant::ServerInvariant;
 pub use run::tally::{NOTHING_JUDGED, Tally, TypeTally};
-pub use run::{ScheduleOutcome, ServersUnderTest, drive_schedule, run_schedule, run_watched_schedule};
+pub use run::{ScheduleOutcome, ServersUnderTest, drive_schedule, run_schedule, run_watched_schedule, silent_options};
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{Search, SeedRange, search};
 #[cfg(feature = "processes")]
 pub use search::{
-    campaign::{Campaign, CampaignError, CampaignEvent, SearchSubject},
+    campaign::{Campaign, SearchError, CampaignEvent, SearchSubject},
     processes::is_same_on_processes,
     report::{ReportedSchedule, SearchReport, SearchedPart, merge},
     saving::{file_name, save_new, summary_of},

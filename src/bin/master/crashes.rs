@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, SystemError, Verdict};
-use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
+use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepProgress};
 use splitbrain_explore::save_new;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers;
@@ -71,14 +71,6 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     })
 }
 
-impl From<SweepError> for Failure {
-    fn from(error: SweepError) -> Self {
-        match error {
-            SweepError::Unsuitable(text) => Self::Mistake(format!("error: {text}")),
-            SweepError::Environment(error) => Self::Environment(error),
-        }
-    }
-}
 
 /// Saves the script of each group. The report is still worth printing if that fails.
 fn save_scripts(report: &mut CrashReport, arguments: &CrashesArguments) {
@@ -114,11 +106,9 @@ impl CrashProgress {
                     // After one point there is no rate, and the conversion of the quotient fails.
                     let each = now.saturating_sub(begun).as_secs_f64() / (done - 1) as f64;
                     let left = Duration::try_from_secs_f64(each * (points - done) as f64).ok();
-                    let left = left.map(|left| format!("about {} left", in_words(left)));
-                    [format!("{done} of {points} crash points"), format!("failed: {failed}")]
-                        .into_iter()
-                        .chain(left)
-                        .collect()
+let mut parts = vec![format!("{done} of {points} crash points"), format!("failed: {failed}")];
+parts.extend(left.map(|left| format!("about {} left", in_words(left))));
+parts
                 });
             }
         }

@@ -6,8 +6,8 @@ use std::path::Path;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict, limits};
 use splitbrain_explore::{
-    Campaign, CampaignError, CampaignEvent, Counterexample, FailureCause, FaultKinds, ProgramSchedule, SearchSubject,
-    SearchedPart, SeedRange, summary_of,
+    Campaign, SearchError, FaultKinds, ProgramSchedule, SearchSubject,
+    SearchedPart, SeedRange,
 };
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::{WallLimit, listen_for_signals};
@@ -26,7 +26,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     }
     check_out(&arguments.out)?;
     let has_program = arguments.run.is_some() || arguments.script.is_some();
-    let orphans = has_program.then(Orphans::adopt).transpose()?;
+    let orphans = if has_program { Some(Orphans::adopt()?) } else { None };
     let interruption = listen_for_signals()?;
     // Schedules in memory never wait, and would pay for the notices in each command.
     if has_program {
@@ -37,7 +37,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(directory.path(), &interruption);
     let script = arguments.script.as_deref().map(read_script).transpose()?;
-    let subject = subject_of(arguments, script.as_ref()).map_err(CampaignError::Invalid)?;
+    let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::Invalid)?;
     warn_of_useless(arguments, &subject);
     let part = searched_part(arguments, &subject, script.as_ref());
     let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit);
@@ -53,7 +53,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
             SearchSubject::Program(_) => processes(nodes, &limits, &interruption).with_time(arguments.time),
         },
         interruption: &interruption,
-        notify: &|event| show_event(event, &progress),
+        notify: &|event| progress.show(event),
     }
     .run();
     drop((progress, removal, orphans));
@@ -76,44 +76,16 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     })
 }
 
-impl From<CampaignError> for Failure {
-    fn from(error: CampaignError) -> Self {
+impl From<SearchError> for Failure {
+    fn from(error: SearchError) -> Self {
         match error {
             // The parser's diagnostics have their own label.
-            CampaignError::Invalid(text) => Self::Mistake(format!("error: {}", text.trim_start_matches("error: "))),
-            CampaignError::Environment(error) => Self::Environment(error),
+            SearchError::Invalid(text) => Self::Mistake(format!("error: {}", text.trim_start_matches("error: "))),
+            SearchError::Environment(error) => Self::Environment(error),
         }
     }
 }
 
-fn show_event(event: CampaignEvent<'_>, progress: &SearchProgress) {
-    match event {
-        CampaignEvent::Tried(outcome, states) => progress.note_tried(outcome.failure.is_some(), states),
-        CampaignEvent::Attempt => progress.note_attempt(),
-        CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
-            tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
-        }
-        CampaignEvent::NotReproduced(Counterexample { seed, failure, .. }) => {
-            let may_be_timeout = failure.cause == FailureCause::NodeFault;
-            let other_cause = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };
-            tell(format_args!(
-                "warning: seed {seed} failed once but not when rerun: the program is nondeterministic{other_cause}"
-            ));
-        }
-        CampaignEvent::PartlyShrunk(seed) => tell(format_args!(
-            "warning: the search stopped before the script for seed {seed} was fully shrunk; rerun with `--seeds \
-             {seed}` to shrink it"
-        )),
-        CampaignEvent::DiffersOnProcesses(seed) => tell(format_args!(
-            "warning: seed {seed}: the script behaves differently when the servers run as separate processes; this is \
-             a bug in splitbrain, please report it with the script"
-        )),
-        CampaignEvent::NotConfirmed(error) => tell(format_args!("warning: {error}")),
-        CampaignEvent::NotSaved(seed, error) => {
-            tell(format_args!("warning: the script for seed {seed} was not saved: {error}"));
-        }
-    }
-}
 
 /// Warns of options without an effect, and of a script that judges nothing.
 fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
@@ -190,11 +162,11 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
             .option("--servers", servers.to_string())
             .option("--workload", workload),
     };
-    explore
-        .optional("--faults", arguments.faults_value())
+let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
+explore.optional("--faults", arguments.faults_value())
         .optional(
             "--step-limit",
-            Some(arguments.step_limit).filter(|it| *it != limits::STEP_WALL_SECONDS).map(|it| it.to_string()),
+            step_limit.map(|it| it.to_string()),
         )
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
         .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))

@@ -23,11 +23,11 @@ pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
 }
 
 fn text_of(report: &SearchReport) -> String {
-    let text_of_flaw = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found);
-    let mut text: String = report.found.iter().map(text_of_flaw).collect();
+    let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found);
+    let mut text: String = report.found.iter().map(with_seed).collect();
     if !report.found_later.is_empty() {
         text.push_str("Shards that kept searching found more failures:\n\n");
-        text.extend(report.found_later.iter().map(text_of_flaw));
+        text.extend(report.found_later.iter().map(with_seed));
     }
     let SearchReport { schedules, states, .. } = report;
     let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
@@ -45,7 +45,7 @@ fn text_of(report: &SearchReport) -> String {
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
     }
-    text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest())
+    text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest)
 }
 
 /// Returns what is wrong behind `label`, the script that shows it, and the commands that repeat it.
@@ -65,17 +65,18 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
     let Some(path) = saved else { return body(text) };
     let show = ShellCommand::new("master show").optional("--plant", *plant).path(path);
     // `master` runs the correct servers, which pass the script of a planted bug.
-    let repeat = plant.is_none().then(|| format!("repeat: {}\n", ShellCommand::new("master -v").script(path)));
+    let repeat = format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
+let repeat = if plant.is_none() { repeat.as_str() } else { "" };
     // The evidence of an impossible answer names the command that shows what led to it.
     let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
-    format!("{}saved: {}\n{}show: {show}\n\n", body(&text), shell_word(path), repeat.unwrap_or_default())
+    format!("{}saved: {}\n{repeat}show: {show}\n\n", body(&text), shell_word(path))
 }
 
-/// Returns a mistake if the folder for found scripts is a file.
-pub fn check_out(folder: &Path) -> Result<(), Failure> {
-    if folder.is_dir() || !folder.exists() {
+/// Returns an error if the directory for found scripts is a file.
+pub fn check_out(path: &Path) -> Result<(), Failure> {
+    if path.is_dir() || !path.exists() {
         return Ok(());
     }
-    let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", folder.display());
+    let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", path.display());
     Err(Failure::Mistake(text))
 }

@@ -13,17 +13,17 @@ use crate::common::Failure;
 use crate::findings::{check_out, print_report, verdict_of};
 
 /// The extension of files with results.
-const ENDING: &str = "json";
+const EXTENSION: &str = "json";
 
-/// Merges the results in a folder. Also saves the found scripts, because another machine may have saved them on its own
+/// Merges the results in a directory. Also saves the found scripts, because another machine may have saved them on its own
 /// disk.
 pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
-    let folder = &arguments.results;
-    let files = read_results(folder)?;
-    let name = folder.display();
-    let mistake = |error| Failure::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
-    let mut report = merge(&files).map_err(mistake)?;
+    let directory = &arguments.results;
+    let files = read_results(directory)?;
+    let name = directory.display();
+    let invalid = |error| Failure::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
+    let mut report = merge(&files).map_err(invalid)?;
     for found in report.found.iter_mut().chain(&mut report.found_later) {
         let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
         if let Some(name) = name {
@@ -45,26 +45,21 @@ fn results_of(name: &str, text: &str) -> Vec<(String, String)> {
     }
 }
 
-/// Returns the names and texts of all results in a folder, in the order of their names.
-fn read_results(folder: &Path) -> Result<Vec<(String, String)>, Failure> {
-    if !folder.is_dir() {
+/// Returns the names and texts of all results in a directory, in the order of their names.
+fn read_results(directory: &Path) -> Result<Vec<(String, String)>, Failure> {
+    if !directory.is_dir() {
         let text = format!(
             "error: `{}` is not a directory; expected the directory that contains the results of all shards",
-            folder.display()
+            directory.display()
         );
         return Err(Failure::Mistake(text));
     }
-    let attempt = |path: &Path| {
-        SystemError::while_trying({
-            let path = path.display().to_string();
-            move || format!("read {path}")
-        })
-    };
+let unreadable = |path: &Path, source| SystemError { attempt: format!("read {}", path.display()), source };
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder).map_err(attempt(folder))? {
-        let path = entry.map_err(attempt(folder))?.path();
-        if path.extension().is_some_and(|ending| ending == ENDING) {
-            let text = fs::read(&path).map_err(attempt(&path))?;
+    for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, error))? {
+        let path = entry.map_err(|error| unreadable(directory, error))?.path();
+        if path.extension().is_some_and(|extension| extension == EXTENSION) {
+            let text = fs::read(&path).map_err(|error| unreadable(&path, error))?;
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             files.extend(results_of(&name, &String::from_utf8_lossy(&text)));
         }

@@ -2,11 +2,12 @@
 //! elsewhere as a line from time to time.
 
 use std::io::{self, IsTerminal as _};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use splitbrain_console::{erase_progress, show_progress};
 use splitbrain_core::base::counted;
+use splitbrain_explore::{CampaignEvent, Counterexample, summary_of};
 
 use crate::common::tell;
 
@@ -59,11 +60,11 @@ pub struct SearchProgress {
     seeds: u64,
     /// The time limit of the search.
     limit: Option<Duration>,
-    figures: Mutex<Figures>,
+    counts: Mutex<Counts>,
 }
 
 #[derive(Default)]
-struct Figures {
+struct Counts {
     schedules: u64,
     found: u64,
     states: u64,
@@ -74,31 +75,31 @@ struct Figures {
 impl SearchProgress {
     /// Starts the progress of a search with this number of schedules.
     pub fn begin(seeds: u64, limit: Option<u64>) -> Self {
-        Self { line: ProgressLine::begin(), seeds, limit: limit.map(Duration::from_secs), figures: Mutex::default() }
+        Self { line: ProgressLine::begin(), seeds, limit: limit.map(Duration::from_secs), counts: Mutex::default() }
     }
 
-    /// Counts a finished schedule. `states` is the number of different states that were reached so far.
-    pub fn note_tried(&self, has_failed: bool, states: u64) {
-        let mut figures = self.figures();
-        figures.schedules += 1;
-        figures.found += u64::from(has_failed);
-        figures.states = states;
-        self.line.update(|now| self.parts(&figures, now));
+/// Counts an event of the search, or prints it.
+pub fn show(&self, event: CampaignEvent<'_>) {
+let mut counts = self.counts.lock().expect("no thread panics with it");
+match event {
+CampaignEvent::Tried(outcome, states) => {
+counts.schedules += 1;
+counts.found += u64::from(outcome.failure.is_some());
+counts.states = states;
+}
+CampaignEvent::Attempt => counts.attempts += 1,
+CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
+return tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
+}
+CampaignEvent::Warning(text) => return tell(format_args!("warning: {text}")),
+}
+        self.line.update(|now| self.parts(&counts, now));
     }
 
-    /// Counts an attempt with a shorter script.
-    pub fn note_attempt(&self) {
-        let mut figures = self.figures();
-        figures.attempts += 1;
-        self.line.update(|now| self.parts(&figures, now));
-    }
 
-    fn figures(&self) -> MutexGuard<'_, Figures> {
-        self.figures.lock().expect("no thread panics with it")
-    }
 
-    fn parts(&self, figures: &Figures, now: Duration) -> Vec<String> {
-        let Figures { schedules, found, states, attempts } = figures;
+    fn parts(&self, counts: &Counts, now: Duration) -> Vec<String> {
+        let Counts { schedules, found, states, attempts } = counts;
         let rate = *schedules as f64 / now.as_secs_f64();
         // Without a finished schedule the rate is 0, and the conversion of the quotient fails.
         let for_rest = Duration::try_from_secs_f64((self.seeds - schedules) as f64 / rate).ok();
@@ -107,12 +108,12 @@ impl SearchProgress {
             .into_iter()
             .chain(until_limit)
             .min()
-            // The time of shortening would count as that of schedules.
+            // The time of shrinking would count as that of schedules.
             .filter(|left| !left.is_zero() && *attempts == 0)
             .map(|left| format!("about {} left", in_words(left)));
-        let shortening =
+        let shrinking =
             if *attempts > 0 { format!(" (shrinking: {})", counted(*attempts, "run")) } else { String::new() };
-        let first = [format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shortening}")];
+        let first = [format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shrinking}")];
         let speed = if rate > 0.0 && rate < 1.0 { format!("{:.0}/min", 60.0 * rate) } else { format!("{rate:.0}/s") };
         first.into_iter().chain(left).chain([speed, format!("states: {states}")]).collect()
     }

@@ -49,10 +49,11 @@ impl LinkAction {
             Self::Cut(links) => Some(Self::Mend(links.clone())),
             Self::Drop(messages) => Some(Self::Deliver(messages.clone())),
             Self::Hold(messages) => Some(Self::Release(messages.clone())),
-            Self::Loss { percent } => (*percent > 0).then_some(Self::Loss { percent: 0 }),
-            Self::Duplicate { percent, .. } => (*percent > 0).then_some(Self::Duplicate { percent: 0, lag: None }),
-            Self::Delay { nodes, .. } => Some(Self::Delay { nodes: nodes.clone(), delay: DEFAULT_DELAY, jitter: None })
-                .filter(|undo| undo != self),
+            Self::Loss { percent: 0 } | Self::Duplicate { percent: 0, .. } => None,
+            Self::Loss { .. } => Some(Self::Loss { percent: 0 }),
+            Self::Duplicate { .. } => Some(Self::Duplicate { percent: 0, lag: None }),
+            Self::Delay { delay: DEFAULT_DELAY, jitter: None, .. } => None,
+            Self::Delay { nodes, .. } => Some(Self::Delay { nodes: nodes.clone(), delay: DEFAULT_DELAY, jitter: None }),
             // These end with the message that they hit. The nemesis finds a held message in the cluster.
             Self::DropNext(_) | Self::HoldNext(_) | Self::DuplicateNext { .. } => None,
             // Programs reconnect without help.
@@ -80,7 +81,6 @@ impl LinkAction {
 
 impl Display for LinkAction {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let write_lag = |f: &mut Formatter<'_>, lag: &Option<Span>| lag.map_or(Ok(()), |lag| write!(f, " after {lag}"));
         f.write_str(self.command())?;
         match self {
             Self::Cut(links) | Self::Mend(links) | Self::ResetConnections(links) => write!(f, " {links}"),
@@ -89,15 +89,10 @@ impl Display for LinkAction {
             }
             Self::DropNext(messages) | Self::HoldNext(messages) => write!(f, " next 1 {messages}"),
             Self::DeliverNext { count, messages } => write!(f, " next {count} {messages}"),
-            Self::DuplicateNext { messages, lag } => {
-                write!(f, " next 1 {messages} 100%")?;
-                write_lag(f, lag)
-            }
-            Self::Loss { percent } => write!(f, " * * {percent}%"),
-            Self::Duplicate { percent, lag } => {
-                write!(f, " * * {percent}%")?;
-                write_lag(f, lag)
-            }
+            Self::DuplicateNext { messages, lag: None } => write!(f, " next 1 {messages} 100%"),
+Self::DuplicateNext { messages, lag: Some(lag) } => write!(f, " next 1 {messages} 100% after {lag}"),
+            Self::Loss { percent } | Self::Duplicate { percent, lag: None } => write!(f, " * * {percent}%"),
+            Self::Duplicate { percent, lag: Some(lag) } => write!(f, " * * {percent}% after {lag}"),
             Self::Delay { nodes, delay, jitter } => {
                 // `Span` would write zero as `0s`.
                 if *delay == Span(0) { write!(f, " {nodes} * 0ms") } else { write!(f, " {nodes} * {delay}") }?;
@@ -125,7 +120,7 @@ impl From<SelectedLinks> for SelectedMessages {
 
 impl Display for SelectedMessages {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        self.kind.iter().try_for_each(|kind| write!(f, "{kind} "))?;
+        if let Some(kind) = &self.kind { write!(f, "{kind} ")?; }
         self.links.fmt(f)
     }
 }
@@ -154,11 +149,11 @@ impl Display for SelectedLinks {
     }
 }
 
-/// One end of some links.
+/// One end of some links, or the servers that an action applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SelectedNodes {
-    /// `*`
-    Any,
+    /// `*` for links, and `all` for servers.
+    All,
     /// `s1,s3`
     Only(Vec<NodeName>),
 }
@@ -169,11 +164,6 @@ impl From<NodeName> for SelectedNodes {
     }
 }
 
-impl From<Option<NodeName>> for SelectedNodes {
-    fn from(node: Option<NodeName>) -> Self {
-        node.map_or(Self::Any, Self::from)
-    }
-}
 
 impl From<Vec<NodeName>> for SelectedNodes {
     fn from(nodes: Vec<NodeName>) -> Self {
@@ -183,20 +173,11 @@ impl From<Vec<NodeName>> for SelectedNodes {
 
 impl Display for SelectedNodes {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Any => f.write_str("*"),
-            Self::Only(nodes) => write_nodes(f, nodes),
+        let Self::Only(nodes) = self else { return f.write_str("*") };
+        for (index, node) in nodes.iter().enumerate() {
+            write!(f, "{}{node}", if index > 0 { "," } else { "" })?;
         }
+        Ok(())
     }
 }
 
-/// Writes a list of nodes: `s1,s3`.
-pub(super) fn write_nodes(f: &mut Formatter<'_>, nodes: &[NodeName]) -> fmt::Result {
-    for (index, node) in nodes.iter().enumerate() {
-        if index > 0 {
-            f.write_str(",")?;
-        }
-        node.fmt(f)?;
-    }
-    Ok(())
-}

@@ -7,33 +7,33 @@ use splitbrain_core::base::{ClockRate, NodeName, Offset};
 use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_core::wire::program_disk::CrashOutcome;
 
-use crate::action::network::{SelectedNodes, write_nodes};
+use crate::action::network::SelectedNodes;
 
 /// A fault of a server's process, clock or disk, or the end of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerAction {
     /// `crash s1`: a power loss.
-    Crash(SelectedServers),
+    Crash(SelectedNodes),
     /// `crash s1 after 2 outputs`: a power loss within a later step.
     CrashAt(NodeName, CrashTrigger),
     /// `crash s1 off`: cancels a [`Self::CrashAt`] that has not triggered yet.
-    CancelCrash(SelectedServers),
+    CancelCrash(SelectedNodes),
     /// `kill s1`
-    Kill(SelectedServers),
+    Kill(SelectedNodes),
     /// `restart s1`
-    Restart(SelectedServers),
+    Restart(SelectedNodes),
     /// `restart s1 wait=none`
-    RestartWithoutWait(SelectedServers),
+    RestartWithoutWait(SelectedNodes),
     /// `pause s1`
-    Pause(SelectedServers),
+    Pause(SelectedNodes),
     /// `resume s1`
-    Resume(SelectedServers),
+    Resume(SelectedNodes),
     /// `nominate s1`
     Nominate(NodeName),
     /// `clock s1 jump +1s`. In a scope search the node may be a client.
     Clock(NodeName, ClockFault),
     /// `disk s1 full`
-    Disk(SelectedServers, DiskFault),
+    Disk(SelectedNodes, DiskFault),
 }
 
 impl ServerAction {
@@ -42,19 +42,12 @@ impl ServerAction {
             // The nemesis finds dead and doomed servers in the cluster, and would otherwise count them twice.
             Self::Crash(_) | Self::Kill(_) | Self::CrashAt(..) => None,
             Self::Pause(servers) => Some(Self::Resume(servers.clone())),
-            Self::Clock(node, fault) => undo_clock_fault(*fault).map(|undo| Self::Clock(*node, undo)),
-            Self::Disk(servers, fault) => match fault {
-                DiskFault::Lie | DiskFault::Torn | DiskFault::Full | DiskFault::Fail(_) | DiskFault::Slow { .. } => {
-                    Some(Self::Disk(servers.clone(), DiskFault::Heal))
-                }
-                // Nothing restores lost data.
-                DiskFault::Flip { .. } | DiskFault::Wipe | DiskFault::Heal => None,
-            },
-            Self::CancelCrash(_)
-            | Self::Restart(_)
-            | Self::RestartWithoutWait(_)
-            | Self::Resume(_)
-            | Self::Nominate(_) => None,
+            Self::Clock(_, ClockFault::Rate { rate: ClockRate::TRUE }) => None,
+            Self::Clock(node, fault) => Some(Self::Clock(*node, undo_clock_fault(*fault))),
+            // Nothing restores lost data.
+            Self::Disk(_, DiskFault::Flip { .. } | DiskFault::Wipe | DiskFault::Heal) | Self::Nominate(_) => None,
+            Self::Disk(servers, _) => Some(Self::Disk(servers.clone(), DiskFault::Heal)),
+            Self::CancelCrash(_) | Self::Restart(_) | Self::RestartWithoutWait(_) | Self::Resume(_) => None,
         }
     }
 
@@ -72,29 +65,31 @@ impl ServerAction {
     }
 }
 
-fn undo_clock_fault(fault: ClockFault) -> Option<ClockFault> {
+fn undo_clock_fault(fault: ClockFault) -> ClockFault {
     match fault {
-        ClockFault::Jump { offset: Offset::Ahead(span) } => Some(ClockFault::Jump { offset: Offset::Back(span) }),
-        ClockFault::Jump { offset: Offset::Back(span) } => Some(ClockFault::Jump { offset: Offset::Ahead(span) }),
-        ClockFault::Rate { rate } => (rate != ClockRate::TRUE).then_some(ClockFault::Rate { rate: ClockRate::TRUE }),
+        ClockFault::Jump { offset: Offset::Ahead(span) } => ClockFault::Jump { offset: Offset::Back(span) },
+        ClockFault::Jump { offset: Offset::Back(span) } => ClockFault::Jump { offset: Offset::Ahead(span) },
+        ClockFault::Rate { .. } => ClockFault::Rate { rate: ClockRate::TRUE },
     }
 }
 
 impl Display for ServerAction {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.command())?;
+        let command = self.command();
+        let servers = match self {
+            Self::CrashAt(server, trigger) => return write!(f, "{command} {server} {trigger}"),
+            Self::Nominate(server) => return write!(f, "{command} {server}"),
+            Self::Clock(node, fault) => return write!(f, "{command} {node} {fault}"),
+            Self::Crash(servers) | Self::CancelCrash(servers) | Self::Kill(servers) | Self::Disk(servers, _) => servers,
+            Self::Restart(servers) | Self::RestartWithoutWait(servers) => servers,
+            Self::Pause(servers) | Self::Resume(servers) => servers,
+        };
+        let servers: &dyn Display = if *servers == SelectedNodes::All { &"all" } else { servers };
         match self {
-            Self::Crash(servers)
-            | Self::Kill(servers)
-            | Self::Restart(servers)
-            | Self::Pause(servers)
-            | Self::Resume(servers) => write!(f, " {servers}"),
-            Self::RestartWithoutWait(servers) => write!(f, " {servers} wait=none"),
-            Self::CrashAt(server, trigger) => write!(f, " {server} {trigger}"),
-            Self::CancelCrash(servers) => write!(f, " {servers} off"),
-            Self::Nominate(server) => write!(f, " {server}"),
-            Self::Clock(node, fault) => write!(f, " {node} {fault}"),
-            Self::Disk(servers, fault) => write!(f, " {servers} {fault}"),
+            Self::RestartWithoutWait(_) => write!(f, "{command} {servers} wait=none"),
+            Self::CancelCrash(_) => write!(f, "{command} {servers} off"),
+            Self::Disk(_, fault) => write!(f, "{command} {servers} {fault}"),
+            _ => write!(f, "{command} {servers}"),
         }
     }
 }
@@ -136,26 +131,5 @@ impl Display for CrashTrigger {
     }
 }
 
-/// The servers that an action applies to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SelectedServers {
-    /// `all`
-    All,
-    /// `s1,s3`
-    Only(Vec<NodeName>),
-}
 
-impl From<NodeName> for SelectedServers {
-    fn from(server: NodeName) -> Self {
-        Self::Only(vec![server])
-    }
-}
 
-impl Display for SelectedServers {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::All => f.write_str("all"),
-            Self::Only(servers) => write_nodes(f, servers),
-        }
-    }
-}

@@ -14,9 +14,7 @@ use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_sim::cluster::SimulatedCluster;
 use splitbrain_sim::network::is_between_clients;
 
-use crate::action::{
-    CrashTrigger, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
-};
+use crate::action::{CrashTrigger, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, ServerAction};
 use crate::nemesis::testbed::{MAX_DELAY, Testbed};
 use crate::run::live::RunEnd;
 use crate::run::traffic::{MessageHeader, TypeIndex};
@@ -39,8 +37,12 @@ struct Aim {
 
 impl From<Aim> for SelectedMessages {
     fn from(Aim { kind, from, to }: Aim) -> Self {
-        Self { kind, links: SelectedLinks::one_way(from, to) }
+        Self { kind, links: SelectedLinks::one_way(one_or_all(from), one_or_all(to)) }
     }
+}
+
+fn one_or_all(node: Option<NodeName>) -> SelectedNodes {
+ node.map_or(SelectedNodes::All, SelectedNodes::from)
 }
 
 /// Draws the messages that a fault aims at.
@@ -67,7 +69,8 @@ fn like_focus(testbed: &mut Testbed<'_>) -> Aim {
 /// Aims at any type that the run has seen, however rare its messages are.
 fn any_type(testbed: &mut Testbed<'_>) -> Aim {
     let (from, types) = (testbed.draw_target_server(), testbed.traffic.types());
-    let (kind, to) = ((types > 0).then(|| testbed.dice.index(types)), testbed.other_server(from));
+    let kind = if types > 0 { Some(testbed.dice.index(types)) } else { None };
+let to = testbed.other_server(from);
     around_link(testbed, kind, from, to)
 }
 
@@ -119,9 +122,9 @@ pub fn partition(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     partition_around(testbed, first)
 }
 
-fn heal_active_faults(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let heals = std::mem::take(&mut testbed.pending_heals);
-    testbed.run.perform_all(heals)
+pub(super) fn heal_active_faults(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
+for heal in std::mem::take(&mut testbed.pending_heals) { testbed.perform(heal)?; }
+Ok(())
 }
 
 fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), RunEnd> {
@@ -172,7 +175,7 @@ pub fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         }
         2 => {
             let (delay, jitter) = (Span::milliseconds(5), Some(Span::milliseconds(4)));
-            (Delays, LinkAction::Delay { nodes: SelectedNodes::Any, delay, jitter })
+            (Delays, LinkAction::Delay { nodes: SelectedNodes::All, delay, jitter })
         }
         _ => {
             let lag = Span::milliseconds(testbed.dice.one_of(&[3, 50]));
@@ -212,8 +215,8 @@ pub fn reset_connections(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 }
 
 /// Draws the action that ends servers at once. Only the disks of state machines know what a crash loses.
-fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(SelectedServers) -> ServerAction {
-    if testbed.target.has_machines && !testbed.dice.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
+fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(SelectedNodes) -> ServerAction {
+    if testbed.target.machines.is_some() && !testbed.dice.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
 }
 
 /// The crash is not [injected](Testbed::inject): the nemesis finds dead servers in the cluster, however they died.
@@ -230,8 +233,8 @@ pub fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let (crash, last) = (draw_crash_or_kill(testbed), testbed.draw_target_server());
     let others = testbed.servers_with(|_, server| server != last);
     let restarted =
-        if others.is_empty() || testbed.dice.one_in(2) { SelectedServers::All } else { SelectedServers::Only(others) };
-    testbed.perform(crash(SelectedServers::All))?;
+        if others.is_empty() || testbed.dice.one_in(2) { SelectedNodes::All } else { SelectedNodes::Only(others) };
+    testbed.perform(crash(SelectedNodes::All))?;
     testbed.restart(restarted)
 }
 
@@ -246,7 +249,8 @@ pub fn crash_within_step(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = from.filter(|from| from.is_server()).unwrap_or_else(|| testbed.draw_target_server());
     let trigger = match kind {
         Some(kind) if !testbed.dice.one_in(3) => {
-            CrashTrigger::Sends { kind, to: to.filter(|to| *to != server).into(), is_before: testbed.dice.one_in(4) }
+            let to = one_or_all(to.filter(|to| *to != server));
+CrashTrigger::Sends { kind, to, is_before: testbed.dice.one_in(4) }
         }
         Some(_) | None => CrashTrigger::AfterOutputs(1 + testbed.dice.below(4)),
     };
@@ -293,11 +297,9 @@ pub fn wipe_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     }
     let lost = testbed.servers_with(SimulatedCluster::has_damaged_disk);
     let server = lost.first().copied().unwrap_or_else(|| testbed.draw_target_server());
-    testbed.run.perform_all([
-        ServerAction::Crash(server.into()),
-        ServerAction::Disk(server.into(), DiskFault::Wipe),
-        ServerAction::Restart(server.into()),
-    ])
+testbed.perform(ServerAction::Crash(server.into()))?;
+testbed.perform(ServerAction::Disk(server.into(), DiskFault::Wipe))?;
+testbed.perform(ServerAction::Restart(server.into()))
 }
 
 pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -306,7 +308,8 @@ pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let Some(server) = testbed.dice.any_of(&others) else { return Ok(()) };
     // A server that has just started knows no leader, and need not wait until it misses one.
     if testbed.dice.one_in(3) && testbed.draws(Crashes) {
-        testbed.run.perform_all([ServerAction::Crash(server.into()), ServerAction::Restart(server.into())])?;
+        testbed.perform(ServerAction::Crash(server.into()))?;
+testbed.perform(ServerAction::Restart(server.into()))?;
     }
     testbed.perform(ServerAction::Nominate(server))
 }

@@ -43,7 +43,7 @@ pub struct Nemesis<'r> {
 }
 
 /// How often a schedule does what. The numbers are weights.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct Profile {
     faults: Vec<(u64, Fault)>,
     waits: [(u64, WaitKind); 5],
@@ -55,7 +55,7 @@ struct Profile {
     max_active: usize,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 enum WaitKind {
     NextRound,
     SeveralRounds,
@@ -64,7 +64,7 @@ enum WaitKind {
     Time,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 enum Choice {
     Operation,
     Fault,
@@ -135,10 +135,8 @@ impl<'r> Nemesis<'r> {
     /// Lets time pass until the next turn, at most for `longest`.
     pub fn await_cue(&mut self, longest: Span) -> Result<(), RunEnd> {
         self.alive = self.testbed.servers_with(SimulatedCluster::is_alive);
-        let questions = match self.testbed.dice.one_in(2) {
-            true => self.held_answers().into_iter().map(|(answer, question)| (answer.to, question)).collect(),
-            false => Vec::new(),
-        };
+        let answers = if self.testbed.dice.one_in(2) { self.held_answers() } else { Vec::new() };
+let questions = answers.into_iter().map(|(answer, question)| (answer.to, question)).collect();
         let Testbed { run, timeout, traffic, dice, .. } = &mut self.testbed;
         // Servers notice a fault after one or two timeouts.
         let (timeout, reaction) = (*timeout, timeout.times(3));

@@ -3,7 +3,7 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{Action, CheckAction, ClientAction, KeyOperation, KeyRequest, LinkAction};
+use crate::action::{Action, KeyOperation, KeyRequest, LinkAction};
 use crate::nemesis::testbed::Testbed;
 use crate::run::live::RunEnd;
 use crate::switches::ScheduleCheck;
@@ -11,7 +11,7 @@ use crate::switches::ScheduleCheck;
 /// The keys of operations.
 const KEYS: [char; 6] = ['x', 'y', 'z', 'u', 'v', 'w'];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum OperationKind {
     Get,
     Put,
@@ -19,7 +19,7 @@ enum OperationKind {
 }
 
 /// Writes the operations of one schedule.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct OperationWriter {
     kinds: [(u64, OperationKind); 3],
     /// One of so many operations goes to a server that is drawn for it.
@@ -55,7 +55,7 @@ impl OperationWriter {
             return stabilize(testbed);
         }
         let clients = testbed.target.clients.iter().copied();
-        let idle: Vec<_> = clients.filter(|client| !testbed.run.runner().is_busy(*client)).collect();
+        let idle: Vec<_> = clients.filter(|client| !testbed.run.runner.is_busy(*client)).collect();
         let Some(client) = testbed.dice.any_of(&idle) else {
             let (client, server) = (testbed.dice.one_of(&testbed.target.clients), testbed.draw_target_server());
             return move_client(testbed, client, server);
@@ -75,7 +75,7 @@ impl OperationWriter {
         if kind != OperationKind::Get {
             self.last_value = value;
         }
-        testbed.perform(ClientAction::Async { number: self.begun, operation: KeyOperation { client, key, request } })
+        testbed.perform(Action::Operation(KeyOperation { client, key, request, async_id: Some(self.begun) }))
     }
 
     /// Draws the server for an operation. `None` if the client stays where it is.
@@ -87,8 +87,8 @@ impl OperationWriter {
             return if kind == OperationKind::Get { Some(outdated) } else { testbed.current_leader() };
         }
         // Without consensus a client has lost its server if that has died.
-        let moves = !testbed.run.runner().has_server(client) || testbed.dice.one_in(self.moves_one_in);
-        moves.then(|| testbed.draw_target_server())
+        let moves = !testbed.run.runner.has_server(client) || testbed.dice.one_in(self.moves_one_in);
+        if moves { Some(testbed.draw_target_server()) } else { None }
     }
 }
 
@@ -96,7 +96,7 @@ impl OperationWriter {
 fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) -> Result<(), RunEnd> {
     let is_further = !testbed.target.has_consensus && testbed.dice.one_in(4);
     let action =
-        if is_further { ClientAction::Connect { client, server } } else { ClientAction::Join { client, server } };
+        if is_further { Action::Connect(client, server) } else { Action::Join(client, server) };
     if testbed.cluster().is_alive(server) { testbed.perform(action) } else { Ok(()) }
 }
 
@@ -105,6 +105,6 @@ fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_digest = |cluster: &SimulatedCluster, server| cluster.digest(server).is_some();
     let has_only_cuts = testbed.pending_heals.iter().all(|heal| matches!(heal, Action::Link(LinkAction::Mend(_))));
     let must_agree =
-        testbed.target.switches.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
-    if has_only_cuts && must_agree { testbed.run.perform_without_judgment(CheckAction::Stabilize) } else { Ok(()) }
+        testbed.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
+    if has_only_cuts && must_agree { testbed.run.perform_without_judgment(Action::Stabilize) } else { Ok(()) }
 }

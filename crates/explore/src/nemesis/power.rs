@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{CrashTrigger, SelectedServers, ServerAction};
+use crate::action::{CrashTrigger, SelectedNodes, ServerAction};
 use crate::nemesis::testbed::{MAX_DELAY, Testbed};
 use crate::run::live::RunEnd;
 use crate::run::traffic::Cue;
@@ -22,7 +22,7 @@ pub fn crash_server(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 /// Replication hides what one server loses, but not what all lose together.
 pub fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    if draw_live_server(testbed).is_some() { crash(testbed, SelectedServers::All) } else { Ok(()) }
+    if draw_live_server(testbed).is_some() { crash(testbed, SelectedNodes::All) } else { Ok(()) }
 }
 
 /// Lets the power fail between two disk calls, such as a write and its sync. For a dead server these are the calls of
@@ -61,7 +61,7 @@ pub fn crash_during_sync(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     // An early answer needs time to reach its client.
     let progress = Span::milliseconds(dice.one_of(&[1, 10, 18]));
     run.wait_until(progress, &mut |_| false)?;
-    crash(testbed, if hits_all { SelectedServers::All } else { server.into() })
+    crash(testbed, if hits_all { SelectedNodes::All } else { server.into() })
 }
 
 /// The disk stays slow until the nemesis heals it, so other faults meet syncs in progress.
@@ -75,19 +75,19 @@ fn draw_live_server(testbed: &mut Testbed<'_>) -> Option<NodeName> {
     if alive.contains(&target) { Some(target) } else { testbed.dice.any_of(&alive) }
 }
 
-fn crash(testbed: &mut Testbed<'_>, servers: SelectedServers) -> Result<(), RunEnd> {
+fn crash(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
     maybe_tear(testbed, servers.clone())?;
     testbed.perform(ServerAction::Crash(servers.clone()))?;
     maybe_restart(testbed, servers)
 }
 
 /// The next crash uses the fault up, so it needs no heal.
-fn maybe_tear(testbed: &mut Testbed<'_>, servers: SelectedServers) -> Result<(), RunEnd> {
+fn maybe_tear(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
     if testbed.dice.one_in(3) { testbed.perform(ServerAction::Disk(servers, DiskFault::Torn)) } else { Ok(()) }
 }
 
 /// Servers that stay down are restarted by the nemesis later. Most are restarted at once, because only running servers
 /// acknowledge the writes that the next crash may lose.
-fn maybe_restart(testbed: &mut Testbed<'_>, servers: SelectedServers) -> Result<(), RunEnd> {
+fn maybe_restart(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
     if testbed.dice.one_in(3) { Ok(()) } else { testbed.restart(servers) }
 }

@@ -6,7 +6,7 @@ use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_script::{Phase, Source, parse};
 use splitbrain_sim::experiment::{Script, TABLE, ThreadMode, client_programs, networked_program};
 
-use crate::action::{Action, ClusterSetup, ServerAction, SetupAction, WorkloadSetup};
+use crate::action::{Action, ClusterSetup, ServerAction, WorkloadSetup};
 use crate::nemesis::Nemesis;
 use crate::nemesis::table::{FaultKinds, POWER, THREADS, faults_for};
 use crate::nemesis::testbed::{ClusterShape, Testbed};
@@ -40,19 +40,15 @@ impl ProgramSchedule {
     pub fn of_program(run: &str, servers: u32, workload: &str, kinds: FaultKinds) -> Result<Self, String> {
         let mut source = Source::empty(SCRIPT_NAME);
         // Errors show the line as a schedule has it.
-        source.push_line(&SetupAction::Seed(1).to_string());
+        source.push_line(&Action::Seed(1).to_string());
         source.push_line(run);
         let script = parse(&TABLE, &source).map_err(|errors| errors.to_string())?;
         let start = start_servers(servers, networked_program(&script.statements).is_some());
         // Each seed draws its own rate and clients.
-        let workload = WorkloadSetup {
-            name: workload.to_owned(),
-            rate: 1,
-            time: DEFAULT_FAULT_TIME + RECOVERY_TIME,
-            clients: None,
-        };
+        let time = DEFAULT_FAULT_TIME + RECOVERY_TIME;
+let workload = WorkloadSetup { name: workload.to_owned(), rate: 1, time, clients: None };
         let mut plan = Plan::compile(&script);
-        plan.lines.extend([start, SetupAction::Workload(workload)].map(PlanLine::user));
+        plan.lines.extend([start, Action::Workload(workload)].map(PlanLine::user));
         Self::new(plan, kinds)
     }
 
@@ -73,8 +69,8 @@ impl ProgramSchedule {
         let has_packets = networked_program(&statements).is_some();
         // Other scripts keep the schedules that their seeds have always had.
         let has_client_hosts = has_packets && (plan.has_periods() || client_programs(&statements).next().is_some());
-        let cluster =
-            ClusterShape::of_program(servers, if has_client_hosts { clients } else { Vec::new() }, has_packets);
+        let client_hosts = if has_client_hosts { clients } else { Vec::new() };
+let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape::default() };
         kinds.check(&plan, &cluster)?;
         Ok(Self { plan, cluster, kinds })
     }
@@ -157,13 +153,13 @@ impl ProgramSchedule {
         self.begin(run, &plan)?;
         // The end of a workload takes most of the time, and adds little to the responses that are checked already.
         let ends_early = plan.first_slot().position == plan.lines.len()
-            && run.runner().judges_workload_so_far()
+            && run.runner.judges_workload_so_far()
             && !seed.is_multiple_of(WHOLE_EVERY);
         // The timeouts of a program are unknown.
         let timeout = Span::milliseconds(dice.one_of(&[200, 400, 1_000]));
         let mut testbed = Testbed::new(run, self.cluster.clone(), timeout, traffic, dice);
         testbed.no_waits_from_line = no_waits_from_line;
-        fill_windows(&mut Nemesis::new(testbed, faults_for(&self.cluster, Some(&self.kinds))), &plan)?;
+        fill_windows(&mut Nemesis::new(testbed, faults_for(&self.cluster, &self.kinds)), &plan)?;
         if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
@@ -180,7 +176,7 @@ impl ProgramSchedule {
         // A client waits long for a server that is dead or cut off, and must not be the only one of that server.
         let clients = Some(self.cluster.servers.len() as u32 * dice.one_of(&[3, 8]));
         if let Some(workload) = workload {
-            plan.replace_setup(&SetupAction::Workload(WorkloadSetup { rate, clients, ..workload }));
+            plan.replace_setup(&Action::Workload(WorkloadSetup { rate, clients, ..workload }));
         }
     }
 
@@ -190,19 +186,16 @@ impl ProgramSchedule {
         let known = if plan.has_periods() { &plan.with_faults(&SlotFaults::new()) } else { plan };
         run.announce(known.actions())?;
         if self.kinds.contains(&POWER) {
-            run.expect_power_loss();
+            run.runner.expect_disk_faults(false);
         }
         run.perform_lines(&plan.lines[..plan.first_slot().position])?;
-        match self.obstacle_to_power_loss(run) {
-            Some(obstacle) if self.kinds.contains(&POWER) => {
-                return Err(RunEnd::Invalid(format!(
-                    "`--faults power` {obstacle}; `--faults all` kills servers instead"
-                )));
-            }
-            obstacle => run.supports_power_loss = obstacle.is_none(),
-        }
+let obstacle = self.obstacle_to_power_loss(run);
+run.supports_power_loss = obstacle.is_none();
+if let Some(obstacle) = obstacle && self.kinds.contains(&POWER) {
+return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
+}
         if !self.kinds.has_only_stalls() {
-            run.begin_faults();
+            run.early_judgments = run.runner.judgments();
         }
         Ok(())
     }
@@ -223,15 +216,15 @@ impl ProgramSchedule {
 }
 
 /// Programs that use the node protocol expect Maelstrom's names.
-fn start_servers(count: u32, has_packets: bool) -> SetupAction {
-    if has_packets { SetupAction::Cluster(ClusterSetup::with_servers(count)) } else { SetupAction::Nodes(count) }
+fn start_servers(servers: u32, has_packets: bool) -> Action {
+ if has_packets { Action::Cluster(ClusterSetup { servers, ..Default::default() }) } else { Action::Nodes(servers) }
 }
 
 /// Executes a plan from its first window on, with the faults that the nemesis chooses.
 fn fill_windows(nemesis: &mut Nemesis<'_>, plan: &Plan) -> Result<(), RunEnd> {
     let mut next = plan.first_slot().position;
     for window in &plan.windows {
-        let begin = nemesis.testbed.run.lines().len();
+        let begin = nemesis.testbed.run.plan.lines.len();
         for slot in &window.slots {
             nemesis.testbed.run.perform_lines(&plan.lines[next..slot.position])?;
             next = slot.position;
@@ -243,7 +236,7 @@ fn fill_windows(nemesis: &mut Nemesis<'_>, plan: &Plan) -> Result<(), RunEnd> {
         }
         let Testbed { run, pending_heals, .. } = &mut nemesis.testbed;
         pending_heals.clear();
-        run.perform_lines(&recovery_lines(&run.lines()[begin..], true))?;
+        run.perform_lines(&recovery_lines(&run.plan.lines[begin..], true))?;
     }
     nemesis.testbed.run.perform_lines(&plan.lines[next..])
 }
@@ -298,7 +291,7 @@ pub fn replay_prefix(run: &mut LiveRun, plan: &Plan, tail: Span) -> Result<(), R
 /// Checks the responses of a workload for this long, and ends the run without the end of the workload.
 fn check_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
     let until = run.cluster().now() + tail;
-    while run.cluster().now() < until && run.runner().judges_workload_so_far() {
+    while run.cluster().now() < until && run.runner.judges_workload_so_far() {
         run.wait_until(CHECK_INTERVAL, &mut |_| false)?;
         run.probe_workload()?;
     }
@@ -308,11 +301,13 @@ fn check_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
 #[cfg(test)]
 mod tests {
     use super::*;
+use crate::action::SelectedNodes;
+use crate::action::tests::on;
     use crate::run::live::parse_schedule;
 
     /// Returns the lines at which a server need not become ready.
     fn premature_waits(schedule: &ProgramSchedule) -> Vec<String> {
-        let faults = Action::parse_script("kill all\nrestart s2");
+        let faults = vec![ServerAction::Kill(SelectedNodes::All).into(), on(ServerAction::Restart, 2)];
         let plan = schedule.plan.with_faults(&[(schedule.plan.first_slot().position, faults)].into());
         let failure = |line| RunFailure::new(FailureCause::NotReady { line }, "not ready", String::new());
         let lines = (0..=plan.lines.len()).filter_map(|line| schedule.premature_wait(&plan, &failure(line)));

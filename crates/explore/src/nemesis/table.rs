@@ -158,11 +158,11 @@ fn obstacle_to_stalls(plan: &Plan, _: &ClusterShape) -> Option<&'static str> {
     if lines().any(PlanLine::is_run) { None } else { Some("requires a program; add a `run` command to the script") }
 }
 
-/// Returns the faults for a cluster, with their weights. `kinds` is `None` for state machines, which have switches.
-pub fn faults_for(cluster: &ClusterShape, kinds: Option<&FaultKinds>) -> Vec<(u64, Fault)> {
-    let is_selected = |row: &FaultRow| match kinds {
-        Some(kinds) => row.kind.is_some_and(|kind| kinds.contains(kind)),
-        None => row.switches.iter().any(|switch| cluster.switches.draws(*switch)),
+/// Returns the faults for a cluster, with their weights. `kinds` selects those of a program.
+pub fn faults_for(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<(u64, Fault)> {
+    let is_selected = |row: &FaultRow| match cluster.machines {
+ None => row.kind.is_some_and(|kind| kinds.contains(kind)),
+        Some(switches) => row.switches.iter().any(|switch| switches.draws(*switch)),
     };
     let rows = FAULTS.iter().filter(|row| is_selected(row) && (row.applies_to)(cluster));
     rows.map(|row| (row.weight, row.inject)).collect()
@@ -280,8 +280,8 @@ mod tests {
 
     #[test]
     fn a_single_server_gets_no_network_faults_and_no_notice_of_them() {
-        let cluster = ClusterShape::of_program(vec![NodeName::server(1)], Vec::new(), true);
-        assert!(faults_for(&cluster, Some(&FaultKinds::of(&[&NETWORK]))).is_empty());
+        let cluster = ClusterShape { servers: vec![NodeName::server(1)], has_packets: true, ..Default::default() };
+        assert!(faults_for(&cluster, &FaultKinds::of(&[&NETWORK])).is_empty());
         assert_eq!(FaultKinds::default().untried_notice(&cluster), None);
         let notice = FaultKinds::of(&[&POWER]).untried_notice(&cluster).unwrap();
         assert!(notice.ends_with("`--faults all,power`") && !notice.contains(NETWORK.description), "{notice}");

@@ -8,9 +8,7 @@ use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{
-    Action, CheckAction, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
-};
+use crate::action::{Action, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, ServerAction};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::{MessageHeader, TrafficObserver, TypeIndex};
 use crate::switches::{ScheduleCheck, ScheduleFault, SearchSwitches};
@@ -20,38 +18,23 @@ use crate::switches::{ScheduleCheck, ScheduleFault, SearchSwitches};
 pub const MAX_DELAY: Span = Span::milliseconds(20);
 
 /// The cluster that a nemesis works on.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ClusterShape {
     pub servers: Vec<NodeName>,
     /// The clients that get their operations from the nemesis. Empty beside a workload.
     pub clients: Vec<NodeName>,
     /// The clients whose links have faults, although the nemesis gives them no operations.
     pub client_hosts: Vec<NodeName>,
-    /// Whether servers are state machines, whose disks and clocks the master simulates.
-    pub has_machines: bool,
+    /// The switches, if servers are state machines, whose disks and clocks the master simulates.
+    pub machines: Option<SearchSwitches>,
     /// Whether the state machines decide by consensus, and have a leader.
     pub has_consensus: bool,
     /// Whether messages are IP packets, which have no types.
     pub has_packets: bool,
-    /// Whether servers are known to have simulated disks. For a program, only a run shows that.
+    /// Whether a run has shown that the servers of a program have simulated disks.
     pub can_lose_power: bool,
-    pub switches: SearchSwitches,
 }
 
-impl ClusterShape {
-    pub fn of_program(servers: Vec<NodeName>, client_hosts: Vec<NodeName>, has_packets: bool) -> Self {
-        Self {
-            servers,
-            clients: Vec::new(),
-            client_hosts,
-            has_machines: false,
-            has_consensus: false,
-            has_packets,
-            can_lose_power: false,
-            switches: SearchSwitches::whole(),
-        }
-    }
-}
 
 /// A run, with the RNG that chooses its next actions.
 pub struct Testbed<'r> {
@@ -98,12 +81,17 @@ impl<'r> Testbed<'r> {
 
     /// Returns whether faults of this kind are switched on.
     pub fn draws(&self, fault: ScheduleFault) -> bool {
-        self.target.switches.draws(fault)
+        self.target.machines.is_none_or(|switches| switches.draws(fault))
+    }
+
+    /// Returns whether a check is not switched off.
+    pub fn allows(&self, check: ScheduleCheck) -> bool {
+        self.target.machines.is_none_or(|switches| switches.allows(check))
     }
 
     /// Judges the run so far by a check that takes no time, unless it is switched off.
     pub fn probe(&mut self, check: ScheduleCheck) -> Result<(), RunEnd> {
-        if self.target.switches.allows(check) { self.run.probe(CheckAction::Verify(check)) } else { Ok(()) }
+        if self.allows(check) { self.run.probe(Action::Verify(check)) } else { Ok(()) }
     }
 
     pub fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
@@ -120,11 +108,11 @@ impl<'r> Testbed<'r> {
 
     /// Restarts dead servers. Programs first get their fast disks back, because a recovery with thousands of slow syncs
     /// would miss the limit for becoming ready.
-    pub fn restart(&mut self, servers: SelectedServers) -> Result<(), RunEnd> {
-        if !self.target.has_machines {
+    pub fn restart(&mut self, servers: SelectedNodes) -> Result<(), RunEnd> {
+        if self.target.machines.is_none() {
             let is_restarted = |cluster: &SimulatedCluster, server| match &servers {
-                SelectedServers::All => !cluster.runs_program(server),
-                SelectedServers::Only(servers) => servers.contains(&server),
+                SelectedNodes::All => !cluster.runs_program(server),
+                SelectedNodes::Only(servers) => servers.contains(&server),
             };
             for server in self.servers_with(is_restarted) {
                 let heal = ServerAction::Disk(server.into(), DiskFault::Heal).into();
@@ -134,7 +122,7 @@ impl<'r> Testbed<'r> {
                 }
             }
         }
-        let next_line = self.run.lines().len() + 1;
+        let next_line = self.run.plan.lines.len() + 1;
         let waits = self.no_waits_from_line.is_none_or(|line| next_line < line);
         self.perform(if waits { ServerAction::Restart(servers) } else { ServerAction::RestartWithoutWait(servers) })
     }
@@ -143,11 +131,8 @@ impl<'r> Testbed<'r> {
     pub fn targetable<'m>(&self, messages: impl Iterator<Item = MessageName<'m>>) -> Vec<MessageHeader> {
         let ClusterShape { servers, clients, client_hosts, .. } = &self.target;
         let is_named = |node: &NodeName| [servers, clients, client_hosts].iter().any(|nodes| nodes.contains(node));
-        let messages = messages.filter(|message| is_named(&message.from) && is_named(&message.to));
-        messages
-            .filter(|message| message.from != message.to)
-            .filter_map(|message| self.traffic.header(message))
-            .collect()
+        let messages = messages.filter(|it| it.from != it.to && is_named(&it.from) && is_named(&it.to));
+messages.filter_map(|message| self.traffic.header(message)).collect()
     }
 
     /// Draws the message that the next command is about.
@@ -163,11 +148,11 @@ impl<'r> Testbed<'r> {
             let is_word = name.starts_with(|character: char| character.is_ascii_alphabetic())
                 && name.chars().all(|character| character.is_ascii_alphanumeric() || "_-.".contains(character));
             let is_name = is_word && &*name != "next";
-            let links = SelectedLinks::one_way(SelectedNodes::Any, SelectedNodes::Any);
+            let links = SelectedLinks::one_way(SelectedNodes::All, SelectedNodes::All);
             let hold = LinkAction::Hold(SelectedMessages { kind: Some(name), links });
             self.is_nameable.push(is_name && self.run.accepts(&hold.into()));
         }
-        self.is_nameable[kind].then(|| self.traffic.name(kind))
+        if self.is_nameable[kind] { Some(self.traffic.name(kind)) } else { None }
     }
 
     /// Draws a server: mostly one that is busy with the focus, or that says it leads.
@@ -175,7 +160,7 @@ impl<'r> Testbed<'r> {
         let (sender, recipient) = self.focus.map(|focus| (focus.from, focus.to)).unzip();
         let candidates = [(3, sender), (2, recipient), (3, self.draw_claimed_leader()), (2, None)];
         let drawn = self.dice.weighted(&candidates);
-        drawn.filter(|node| node.is_server()).unwrap_or_else(|| self.any_server())
+        drawn.filter(|node| node.is_server()).unwrap_or_else(|| self.dice.one_of(&self.target.servers))
     }
 
     /// Draws one of the servers that say they lead. Some may have been deposed.
@@ -188,7 +173,7 @@ impl<'r> Testbed<'r> {
     /// Returns the server that leads in the greatest term. Programs do not say who leads, so there it is a guess.
     pub fn current_leader(&self) -> Option<NodeName> {
         let guess = || self.traffic.broadcaster().filter(|server| self.target.servers.contains(server));
-        if self.target.has_machines { self.cluster().leader() } else { guess() }
+        if self.target.machines.is_some() { self.cluster().leader() } else { guess() }
     }
 
     /// Draws a server that runs, and knows less than another: it has an older term. One that still leads is preferred.
@@ -200,9 +185,6 @@ impl<'r> Testbed<'r> {
         deposed.or_else(|| self.dice.any_of(&outdated))
     }
 
-    fn any_server(&mut self) -> NodeName {
-        self.dice.one_of(&self.target.servers)
-    }
 
     pub fn servers_with(&self, is_meant: impl Fn(&SimulatedCluster, NodeName) -> bool) -> Vec<NodeName> {
         self.target.servers.iter().copied().filter(|server| is_meant(self.cluster(), *server)).collect()

@@ -1,7 +1,8 @@
 //! A script as a value: typed lines with their origin, and the windows in which a search may add faults.
 //!
 //! A user's script is compiled once. Searches, shrinkers and `master crashes` then edit copies of its plan. A plan is
-//! executed through the text that it prints, so a saved script repeats its run.
+//! executed through the text that it prints. So a saved script repeats its run, and the parser rejects a shrunk plan that
+//! names a node which no longer joins.
 
 pub mod recovery;
 #[cfg(test)]
@@ -10,14 +11,15 @@ pub mod windows;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
-use std::ops::RangeBounds;
+use std::mem::discriminant;
+use std::sync::Arc;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::StallCommand;
 use splitbrain_script::Phase;
 use splitbrain_sim::experiment::{Script, Statement, ThreadMode, clear_seed, seed_of, set_threads};
 
-use crate::action::{Action, SetupAction, UserCommand, WorkloadSetup};
+use crate::action::{Action, ServerAction, UserCommand, WorkloadSetup};
 use crate::plan::windows::FaultWindow;
 
 /// The lines of a script. Displayed, it is that script.
@@ -48,8 +50,8 @@ pub enum Origin {
 }
 
 impl PlanLine {
-    pub(crate) fn user(action: impl Into<Action>) -> Self {
-        Self { origin: Origin::User, action: action.into() }
+    pub(crate) fn user(action: Action) -> Self {
+        Self { origin: Origin::User, action }
     }
 
     /// Returns a line that a search adds.
@@ -60,30 +62,37 @@ impl PlanLine {
     /// Returns the statement, if the line is from the user's script.
     #[must_use]
     pub fn statement(&self) -> Option<&Statement> {
-        if let Action::User(UserCommand(statement)) = &self.action { Some(statement) } else { None }
+        if let Action::User(user) = &self.action { Some(&user.statement) } else { None }
     }
 
     pub(crate) fn is_run(&self) -> bool {
-        self.statement().is_some_and(|statement| statement.action.node_spec().is_some())
+        matches!(self.action, Action::User(UserCommand { spec: Some(_), .. }))
     }
 
     /// Returns the option `threads` of a `run` line.
     pub(crate) fn threads(&self) -> Option<ThreadMode> {
-        let threads = self.statement()?.action.node_spec()?.options.threads?;
-        Some(if threads.is_random { ThreadMode::Random } else { ThreadMode::Scripted })
+        let Action::User(UserCommand { spec: Some(spec), .. }) = &self.action else { return None };
+Some(if spec.options.threads.as_ref()?.is_random { ThreadMode::Random } else { ThreadMode::Scripted })
     }
 
     fn set_threads(&mut self, mode: ThreadMode) {
-        let Action::User(UserCommand(statement)) = &mut self.action else { panic!("`{self}` is not a `run` line") };
-        set_threads(statement, mode);
-    }
+        let mut statement = self.statement().expect("a `run` line").clone();
+set_threads(&mut statement, mode);
+*self = statement.into();
+}
+}
+
+impl From<Statement> for PlanLine {
+fn from(statement: Statement) -> Self {
+Self::user(Action::User(UserCommand { spec: statement.action.node_spec().map(Arc::new), statement }))
+}
 }
 
 impl Plan {
     /// Compiles a script. The plan has no fault windows yet.
     #[must_use]
     pub fn compile(script: &Script) -> Self {
-        let mut lines = vec![PlanLine::user(SetupAction::Seed(seed_of(&script.statements)))];
+        let mut lines = vec![PlanLine::user(Action::Seed(seed_of(&script.statements)))];
         for mut statement in script.statements.iter().cloned() {
             if statement.action.seed().is_some() {
                 if statement.command.phase == Phase::Setting {
@@ -91,7 +100,7 @@ impl Plan {
                 }
                 clear_seed(&mut statement);
             }
-            lines.push(PlanLine::user(Action::User(UserCommand(statement))));
+            lines.push(statement.into());
         }
         lines.into_iter().collect()
     }
@@ -100,7 +109,7 @@ impl Plan {
     #[must_use]
     pub fn with_seed(&self, seed: u64) -> Self {
         let mut plan = self.clone();
-        plan.lines[0] = PlanLine::user(SetupAction::Seed(seed));
+        plan.lines[0] = PlanLine::user(Action::Seed(seed));
         plan
     }
 
@@ -108,33 +117,25 @@ impl Plan {
         self.lines.iter().map(|line| &line.action)
     }
 
-    /// Returns the user's statements in a range of lines.
-    pub(crate) fn statements(&self, range: impl RangeBounds<usize>) -> Vec<Statement> {
-        let lines = &self.lines[(range.start_bound().cloned(), range.end_bound().cloned())];
-        lines.iter().filter_map(PlanLine::statement).cloned().collect()
-    }
 
-    /// Returns whether a line has this command.
+    /// Returns whether the search has added a `nominate`.
     #[must_use]
-    pub fn has_command(&self, name: &str) -> bool {
-        self.actions().any(|action| action.command() == name)
+    pub fn has_nomination(&self) -> bool {
+        self.actions().any(|action| matches!(action, Action::Server(ServerAction::Nominate(_))))
     }
 
     /// Returns the workload that the search adds if the user has no script.
     pub(crate) fn generated_workload(&self) -> Option<&WorkloadSetup> {
         self.actions().find_map(|action| match action {
-            Action::Setup(SetupAction::Workload(workload)) => Some(workload),
+            Action::Workload(workload) => Some(workload),
             _ => None,
         })
     }
 
     /// Replaces the generated line that has the same command.
-    pub(crate) fn replace_setup(&mut self, setup: &SetupAction) {
+    pub(crate) fn replace_setup(&mut self, setup: &Action) {
         for line in &mut self.lines {
-            if let Action::Setup(old) = &mut line.action
-                && old.command() == setup.command()
-            {
-                old.clone_from(setup);
+            if discriminant(&line.action) == discriminant(setup) { line.action.clone_from(setup);
             }
         }
     }
@@ -176,7 +177,7 @@ impl Plan {
             line.set_threads(ThreadMode::Scripted);
             lines.push(line);
             for stall in stalls.iter().filter(|stall| run_numbers.get(&stall.node) == Some(&runs)) {
-                lines.push(PlanLine::fault(SetupAction::Stall(Box::new(stall.clone()))));
+                lines.push(PlanLine::fault(Action::Stall(Box::new(stall.clone()))));
             }
         }
         lines.into_iter().collect()

@@ -5,15 +5,13 @@ use std::collections::BTreeSet;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::DiskFault;
 
-use crate::action::{Action, SelectedServers, ServerAction};
+use crate::action::{Action, SelectedNodes, ServerAction};
 use crate::plan::{Origin, PlanLine};
 
 /// Returns the lines that bring back the servers which the faults of a window leave paused, slow or dead. What the
 /// user's own lines have done to servers stays.
 pub fn recovery_lines(window: &[PlanLine], resets_network: bool) -> Vec<PlanLine> {
-    use ServerAction::{
-        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
-    };
+    use ServerAction::*;
     let [mut paused, mut dead, mut slow, mut doomed]: [StoppedServers; 4] = Default::default();
     for line in window {
         let Action::Server(action) = &line.action else { continue };
@@ -38,10 +36,10 @@ pub fn recovery_lines(window: &[PlanLine], resets_network: bool) -> Vec<PlanLine
     }
     dead.named.extend(&doomed.named);
     let heals = [
-        (doomed, CancelCrash(SelectedServers::All)),
-        (slow, Disk(SelectedServers::All, DiskFault::Heal)),
-        (paused, Resume(SelectedServers::All)),
-        (dead, Restart(SelectedServers::All)),
+        (doomed, CancelCrash(SelectedNodes::All)),
+        (slow, Disk(SelectedNodes::All, DiskFault::Heal)),
+        (paused, Resume(SelectedNodes::All)),
+        (dead, Restart(SelectedNodes::All)),
     ];
     let mut actions = if resets_network { vec![Action::RESET_NETWORK] } else { Vec::new() };
     actions.extend(heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()));
@@ -57,17 +55,17 @@ struct StoppedServers {
 }
 
 impl StoppedServers {
-    fn add(&mut self, servers: &SelectedServers) {
+    fn add(&mut self, servers: &SelectedNodes) {
         match servers {
-            SelectedServers::All => self.has_all = true,
-            SelectedServers::Only(servers) => self.named.extend(servers),
+            SelectedNodes::All => self.has_all = true,
+            SelectedNodes::Only(servers) => self.named.extend(servers),
         }
     }
 
-    fn remove(&mut self, servers: &SelectedServers) {
+    fn remove(&mut self, servers: &SelectedNodes) {
         match servers {
-            SelectedServers::All => *self = Self::default(),
-            SelectedServers::Only(servers) => self.named.retain(|server| !servers.contains(server)),
+            SelectedNodes::All => *self = Self::default(),
+            SelectedNodes::Only(servers) => self.named.retain(|server| !servers.contains(server)),
         }
     }
 
@@ -78,20 +76,28 @@ impl StoppedServers {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::plan::Plan;
+use splitbrain_core::base::Span;
 
-    fn recovery(faults: &str) -> String {
-        let window: Vec<_> = faults.lines().map(Action::parse).map(PlanLine::fault).collect();
-        Plan::from_iter(recovery_lines(&window, false)).to_string()
+use super::*;
+use crate::action::CrashTrigger;
+use crate::action::tests::{on, servers, wait_ms};
+use crate::plan::Plan;
+
+fn recovery(faults: &[Action]) -> String {
+let window: Vec<_> = faults.iter().cloned().map(PlanLine::fault).collect();
+Plan::from_iter(recovery_lines(&window, false)).to_string()
     }
 
     #[test]
     fn a_script_ends_with_running_servers_whichever_lines_shrinking_has_removed() {
-        assert_eq!(recovery("disk s1 torn\ncrash s1\nrestart s1\n"), "");
-        assert_eq!(recovery("disk s1 slow 20ms\ncrash all\nrestart s1\n"), "disk all heal\nrestart all\n");
-        assert_eq!(recovery("crash s1 after 2 calls\nrestart s1\n"), "crash all off\nrestart all\n");
-        assert_eq!(recovery("kill s1\nrestart s1 wait=none\n"), "restart all\n");
-        assert_eq!(recovery("crash s1 after 2 calls\nwait 1s\ncrash s1 off\n"), "restart all\n");
+use ServerAction::*;
+let disk = |fault| Disk(servers(&[1]), fault).into();
+let doom = || CrashAt(NodeName::server(1), CrashTrigger::AfterCalls(2)).into();
+assert_eq!(recovery(&[disk(DiskFault::Torn), on(Crash, 1), on(Restart, 1)]), "");
+let slow = disk(DiskFault::Slow { by: Span(1) });
+assert_eq!(recovery(&[slow, Crash(SelectedNodes::All).into(), on(Restart, 1)]), "disk all heal\nrestart all\n");
+assert_eq!(recovery(&[doom(), on(Restart, 1)]), "crash all off\nrestart all\n");
+assert_eq!(recovery(&[on(Kill, 1), on(RestartWithoutWait, 1)]), "restart all\n");
+assert_eq!(recovery(&[doom(), wait_ms(1), on(CancelCrash, 1)]), "restart all\n");
     }
 }

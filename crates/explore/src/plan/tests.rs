@@ -4,6 +4,9 @@ use splitbrain_core::base::{Span, Time};
 
 use super::windows::WindowKind;
 use super::*;
+use crate::action::LinkAction::Cut;
+use crate::action::ServerAction::{Kill, Pause, Resume};
+use crate::action::tests::{between, on, wait_ms};
 use crate::run::live::parse_schedule;
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
@@ -16,8 +19,8 @@ fn with_windows(lines: &str) -> Plan {
     compiled(&format!("{CLUSTER}{lines}")).with_windows().unwrap()
 }
 
-fn filled(lines: &str, faults: &[(usize, &str)]) -> Plan {
-    with_windows(lines).with_faults(&faults.iter().map(|(slot, lines)| (*slot, Action::parse_script(lines))).collect())
+fn filled(lines: &str, faults: &[(usize, Vec<Action>)]) -> Plan {
+    with_windows(lines).with_faults(&faults.iter().cloned().collect())
 }
 
 #[test]
@@ -51,7 +54,7 @@ fn a_window_is_marked_or_follows_the_workload_or_the_script() {
 fn a_period_keeps_the_lines_and_the_time_of_the_user() {
     let period = "nemesis begin\nwait 1s\nwait 1s\npause s1\npar\nput c1 x 1\nend\nnemesis end\nwait 3s\n";
     assert_eq!(
-        filled(period, &[(3, "wait 10ms\nkill s2"), (7, "cut s1 s2")]).to_string(),
+        filled(period, &[(3, vec![wait_ms(10), on(Kill, 2)]), (7, vec![between(Cut, 1, 2)])]).to_string(),
         format!(
             "seed 1\n{CLUSTER}nemesis begin\nwait 10ms\nkill s2\nwait 1990ms\npause s1\npar\nput c1 x 1\nend\n\
              cut s1 s2\nnetwork reset\nrestart all\nnemesis end\nwait 3s\n"
@@ -62,16 +65,16 @@ fn a_period_keeps_the_lines_and_the_time_of_the_user() {
 #[test]
 fn a_wait_after_the_recovery_is_no_fault() {
     let unfilled = with_windows("workload lin-kv\n");
-    let mut run = filled("workload lin-kv\n", &[(3, "cut s1 s2\nwait 1s")]);
+    let mut run = filled("workload lin-kv\n", &[(3, vec![between(Cut, 1, 2), wait_ms(1_000)])]);
     let script = run.to_string();
-    run.lines.push(PlanLine::fault(Action::parse_script("wait 500ms").remove(0)));
+    run.lines.push(PlanLine::fault(wait_ms(500)));
     assert_eq!(unfilled.with_faults(&run.faults()).to_string(), script);
 }
 
 #[test]
 fn each_period_heals_its_own_faults() {
     assert_eq!(
-        filled("nemesis for 1s\nnemesis for 3s\n", &[(3, "kill s1"), (5, "wait 4s\npause s2")]).to_string(),
+        filled("nemesis for 1s\nnemesis for 3s\n", &[(3, vec![on(Kill, 1)]), (5, vec![wait_ms(4_000), on(Pause, 2)])]).to_string(),
         format!(
             "seed 1\n{CLUSTER}nemesis begin\nkill s1\nwait 1s\nnetwork reset\nrestart all\nnemesis end\n\
              nemesis begin\nwait 4s\npause s2\nnetwork reset\nresume all\nnemesis end\n"
@@ -81,9 +84,9 @@ fn each_period_heals_its_own_faults() {
 
 #[test]
 fn a_fault_is_not_confused_with_an_equal_line_of_the_user() {
-    let faults = "wait 1s\npause s1\nresume s1";
-    let plan = filled("nemesis begin\nwait 1s\npause s1\nnemesis end\n", &[(3, faults)]);
-    assert_eq!(plan.faults(), [(3, Action::parse_script(faults))].into());
+    let faults = vec![wait_ms(1_000), on(Pause, 1), on(Resume, 1)];
+    let plan = filled("nemesis begin\nwait 1s\npause s1\nnemesis end\n", &[(3, faults.clone())]);
+    assert_eq!(plan.faults(), [(3, faults)].into());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Finds the parts of a plan in which a search injects faults, and fills them.
 //!
-//! A filled plan has all of the user's lines in their order, and waits at least as long between them as the user's
+//! A filled plan has all user lines in their order, and waits at least as long between them as the user's
 //! script does: its checks may rely on both. Each window ends with lines that heal its faults. So shrinking can remove
 //! any fault, and a correct program still passes.
 //!
@@ -12,7 +12,7 @@ use splitbrain_core::base::Span;
 use splitbrain_script::{Nested, Phase};
 use splitbrain_sim::experiment::{FaultMark, Statement};
 
-use crate::action::{Action, SetupAction, total_wait};
+use crate::action::{Action, total_wait};
 use crate::plan::recovery::recovery_lines;
 use crate::plan::{Origin, Plan, PlanLine, is_check, is_exec};
 
@@ -41,10 +41,10 @@ pub enum WindowKind {
     Default,
 }
 
-/// A place for faults between two of the user's lines.
+/// A place for faults between two user lines.
 #[derive(Clone, Copy, Debug)]
 pub struct FaultSlot {
-    /// How many of the user's lines precede it. No two slots have the same.
+    /// How many user lines precede it. No two slots have the same.
     pub position: usize,
     /// How long faults are injected here. In a period, this replaces the user's `wait` lines.
     pub time: Span,
@@ -83,13 +83,13 @@ impl Plan {
         for line in self.lines {
             if let Some(mark) = line.statement().and_then(|statement| statement.action.fault_mark()) {
                 if mark != FaultMark::End {
-                    lines.push(PlanLine::user(SetupAction::BeginPeriod));
+                    lines.push(PlanLine::user(Action::BeginPeriod));
                     let time = if let FaultMark::For(time) = mark { time } else { Span(0) };
                     slots.push(FaultSlot { position: lines.len(), time });
                 }
                 if mark != FaultMark::Begin {
                     windows.push(FaultWindow { kind: WindowKind::Period, slots: std::mem::take(&mut slots) });
-                    lines.push(PlanLine::user(SetupAction::EndPeriod));
+                    lines.push(PlanLine::user(Action::EndPeriod));
                 }
             } else if let (Some(slot), Some(time)) = (slots.last_mut(), line.action.wait_time()) {
                 slot.time = slot.time + time;
@@ -134,7 +134,8 @@ impl Plan {
 
     /// Returns the user's statements before the first period, or all of them if there is none.
     pub(crate) fn statements_before_periods(&self) -> Vec<Statement> {
-        if self.has_periods() { self.statements(..self.first_slot().position) } else { self.statements(..) }
+        let end = if self.has_periods() { self.first_slot().position } else { self.lines.len() };
+self.lines[..end].iter().filter_map(PlanLine::statement).cloned().collect()
     }
 
     /// Returns whether a check at or after the line with this index can fail a run.

@@ -43,7 +43,7 @@ struct BuggyNodes<B> {
 impl<B: NodeBug> BuggyNodes<B> {
     fn change_files(files: &NodeFiles) -> Result<(), SystemError> {
         match files {
-            NodeFiles::Memory(folder) => folder.with(|files| files.values_mut().for_each(B::change_file)),
+            NodeFiles::Memory(folder) => folder.with(|files| for bytes in files.values_mut() { B::change_file(bytes); }),
             NodeFiles::Folder(folder) => {
                 for name in files.names()? {
                     let path = folder.join(name);

@@ -118,19 +118,10 @@ pub(super) struct HidesRefusals;
 
 impl Bug for HidesRefusals {
     fn alter(&mut self, output: Output) -> Option<Output> {
-        Some(match output {
-            Output::Send { to, payload: Payload::Response(answer) } => {
-                let payload = match &answer.response {
-                    Response::Error(error) => {
-                        let written = WriteOk { in_reply_to: error.in_reply_to, stamp: None };
-                        Payload::answer(answer.session, Response::Write(written))
-                    }
-                    _ => Payload::Response(answer),
-                };
-                Output::Send { to, payload }
-            }
-            output => output,
-        })
+let Output::Send { to, payload: Payload::Response(answer) } = &output else { return Some(output) };
+let Response::Error(error) = &answer.response else { return Some(output) };
+let written = WriteOk { in_reply_to: error.in_reply_to, stamp: None };
+Some(Output::Send { to: *to, payload: Payload::answer(answer.session, Response::Write(written)) })
     }
 }
 

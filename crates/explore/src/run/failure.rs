@@ -120,26 +120,20 @@ impl Flaw {
 
 /// The first failure that an observer of servers has found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct FirstFailure(Rc<RefCell<Option<TimedFailure>>>);
+pub struct FirstFailure(Rc<RefCell<Option<(Flaw, Time)>>>);
 
-/// A failure, and the time at which it was found if that is known.
-type TimedFailure = (Flaw, Option<Time>);
 
 impl FirstFailure {
-    /// Records a failure, unless there was an earlier one.
-    pub fn note(&self, failure: Flaw) {
-        self.0.borrow_mut().get_or_insert((failure, None));
-    }
 
     /// Records a failure with its time, unless there was an earlier one.
     pub fn note_at(&self, at: Time, failure: Flaw) {
-        self.0.borrow_mut().get_or_insert((failure, Some(at)));
+        self.0.borrow_mut().get_or_insert((failure, at));
     }
 
-    /// Returns the time of the failure, if it was recorded with one.
+    /// Returns the time of the failure, if one was found.
     #[must_use]
     pub fn time(&self) -> Option<Time> {
-        self.0.borrow().as_ref().and_then(|(_, at)| *at)
+        self.0.borrow().as_ref().map(|(_, at)| *at)
     }
 
     /// Takes the failure out, if one was found.

@@ -161,8 +161,8 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
     // A refusal for the value of the key is no surprise. Any other promises that the write never takes effect.
     let (refused, possible): (Vec<_>, Vec<_>) =
         writers.partition(|(call, _)| matches!(call.outcome, CallOutcome::Refused(_)));
-    let suspect =
-        refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(refused.last().filter(|_| possible.is_empty()));
+    let fallback = if possible.is_empty() { refused.last() } else { None };
+let suspect = refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(fallback);
     let refusal = suspect.map(|(_, words)| format!(", although {words} was rejected"));
     if shown.is_some() && possible.is_empty() {
         return refusal.unwrap_or_else(|| ", although no client wrote that value".to_owned());

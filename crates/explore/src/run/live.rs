@@ -13,7 +13,7 @@ use splitbrain_sim::experiment::{
     Command, Runner, Script, ScriptedFault, Statement, TABLE, WaitEnd, check, parse_checked,
 };
 
-use crate::action::{Action, CheckAction, UserCommand, script_of};
+use crate::action::{Action, script_of};
 use crate::plan::{Plan, PlanLine};
 
 /// The name of a schedule in messages.
@@ -42,26 +42,26 @@ impl From<RunError> for RunEnd {
 
 /// A run, and the lines that it has executed so far.
 pub struct LiveRun {
-    pub(super) runner: Runner,
+    /// The runner, which knows what clients and workloads wait for.
+    pub runner: Runner,
     /// The protocol of the servers, if the script does not name it.
     protocol: Option<&'static Protocol>,
     parser: Parser,
-    pub(super) plan: Plan,
+    pub(crate) plan: Plan,
     /// Whether a line [may flood](may_flood) the network.
     pub(super) may_flood: bool,
     /// How many of the passed checks say nothing about the faults.
-    pub(super) early_judgments: u64,
+    pub(crate) early_judgments: u64,
     /// Whether the servers of a program could lose power, if the search asked for that.
     pub(crate) supports_power_loss: bool,
 }
 
 impl LiveRun {
     pub(crate) fn new(runner: Runner, protocol: Option<&'static Protocol>) -> Self {
-        let parser = LineParser::new(&TABLE);
-        Self {
+                Self {
             runner,
             protocol,
-            parser,
+parser: LineParser::new(&TABLE),
             plan: Plan::default(),
             may_flood: false,
             early_judgments: 0,
@@ -69,10 +69,6 @@ impl LiveRun {
         }
     }
 
-    /// Marks the start of the faults. Checks that have passed so far say nothing about them.
-    pub(crate) fn begin_faults(&mut self) {
-        self.early_judgments = self.runner.judgments();
-    }
 
     /// Returns the cluster as the last line has left it.
     #[must_use]
@@ -80,16 +76,7 @@ impl LiveRun {
         self.runner.cluster()
     }
 
-    /// Returns the runner, which knows what clients and workloads wait for.
-    #[must_use]
-    pub fn runner(&self) -> &Runner {
-        &self.runner
-    }
 
-    /// Returns the lines that were executed.
-    pub(crate) fn lines(&self) -> &[PlanLine] {
-        &self.plan.lines
-    }
 
     /// Tells the run, before its first action, of actions that will be executed. A `verify` must be among them if there
     /// will be one.
@@ -99,23 +86,7 @@ impl LiveRun {
         Ok(())
     }
 
-    /// Tells the run, before its first action, that servers may lose power.
-    pub(crate) fn expect_power_loss(&mut self) {
-        self.runner.expect_disk_faults(false);
-    }
 
-    /// Executes the lines of a text, and adds them to the script.
-    ///
-    /// # Errors
-    /// If the run takes no further lines.
-    pub fn execute(&mut self, text: &str) -> Result<(), RunEnd> {
-        for line in text.lines() {
-            let statement = parse(&mut self.parser, self.plan.lines.len() + 1, line)?;
-            self.plan.lines.push(PlanLine::user(Action::User(UserCommand(statement.clone()))));
-            self.run(&statement)?;
-        }
-        Ok(())
-    }
 
     /// Executes an action that the search has chosen, and records it.
     pub(crate) fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
@@ -123,11 +94,18 @@ impl LiveRun {
     }
 
     /// Executes a line as a saved script would have it, and records it.
-    pub(crate) fn perform_line(&mut self, line: PlanLine) -> Result<(), RunEnd> {
+    ///
+    /// # Errors
+    /// If the run takes no further lines.
+    pub fn perform_line(&mut self, line: PlanLine) -> Result<(), RunEnd> {
         let text = line.to_string();
         self.plan.lines.push(line);
         let statement = parse(&mut self.parser, self.plan.lines.len(), &text)?;
-        self.run(&statement)
+self.may_flood |= may_flood(&statement);
+self.runner.report_gaps(self.parser.take_warnings().gaps())?;
+self.runner.prepare(std::slice::from_ref(&statement));
+self.runner.run(&statement)?;
+self.stop_on_finding()
     }
 
     /// Executes lines in order, until one ends the run.
@@ -138,24 +116,10 @@ impl LiveRun {
         Ok(())
     }
 
-    fn run(&mut self, statement: &Statement) -> Result<(), RunEnd> {
-        self.may_flood |= may_flood(statement);
-        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
-        self.runner.prepare(std::slice::from_ref(statement));
-        self.runner.run(statement)?;
-        self.stop_on_finding()
-    }
 
-    /// Executes actions in order, until one ends the run.
-    pub(crate) fn perform_all(&mut self, actions: impl IntoIterator<Item: Into<Action>>) -> Result<(), RunEnd> {
-        for action in actions {
-            self.perform(action)?;
-        }
-        Ok(())
-    }
 
     /// Executes a check that servers pass even if they do no work, so that a schedule needs another one to be judged.
-    pub(crate) fn perform_without_judgment(&mut self, check: CheckAction) -> Result<(), RunEnd> {
+    pub(crate) fn perform_without_judgment(&mut self, check: Action) -> Result<(), RunEnd> {
         let before = self.runner.judgments();
         self.perform(check)?;
         self.early_judgments += self.runner.judgments() - before;
@@ -169,7 +133,7 @@ impl LiveRun {
     }
 
     /// Executes a check that takes no time and changes nothing. The script gets its line only if it fails.
-    pub(crate) fn probe(&mut self, check: CheckAction) -> Result<(), RunEnd> {
+    pub(crate) fn probe(&mut self, check: Action) -> Result<(), RunEnd> {
         let gaps = self.runner.gaps().len();
         self.perform(check)?;
         self.plan.lines.pop();

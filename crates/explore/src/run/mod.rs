@@ -11,7 +11,7 @@ pub mod tally;
 pub mod traffic;
 
 use std::collections::BTreeSet;
-use std::{fmt, io};
+use std::io;
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
@@ -45,11 +45,6 @@ pub struct ServersUnderTest {
     pub switches: SearchSwitches,
 }
 
-impl fmt::Debug for ServersUnderTest {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_tuple("ServersUnderTest").field(self.protocol).finish()
-    }
-}
 
 impl From<&'static Protocol> for ServersUnderTest {
     fn from(protocol: &'static Protocol) -> Self {
@@ -64,20 +59,14 @@ impl From<&'static PlantedBug> for ServersUnderTest {
 }
 
 impl ServersUnderTest {
-    /// Returns the options for one run on the nodes that `spawner` starts, with the planted bug if there is one.
-    pub fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
-        let correct: Box<dyn Spawner> = Box::new(spawner);
+    /// Returns the options for one run on the nodes that `correct` starts, with the planted bug if there is one.
+    pub fn config(&self, correct: Box<dyn Spawner>, interruption: &Interruption) -> RunConfig {
         let spawner = match self.bug {
             Some(bug) => (bug.wrap)(correct),
             None => correct,
         };
-        RunConfig {
-            protocol: Some(self.protocol),
-            switches: self.switches,
-            on_finding: OnFinding::SkipRest,
-            spawner,
-            interruption,
-        }
+let options = silent_options(spawner, interruption, OnFinding::SkipRest);
+RunConfig { options: RunOptions { protocol: Some(self.protocol), ..options }, switches: self.switches }
     }
 }
 
@@ -113,76 +102,71 @@ impl From<SystemError> for ScheduleOutcome {
     }
 }
 
+const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
+const NO_DISK_CALL: &str = "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
 /// The options for executing a script.
-pub struct RunConfig<'i> {
-    /// The protocol of the servers, if the script does not name it.
-    pub protocol: Option<&'static Protocol>,
+pub struct RunConfig {
+/// They have a protocol unless the servers are a program.
+pub options: RunOptions,
     /// The faults that schedules may have, and the checks of `verify all`.
     pub switches: SearchSwitches,
-    /// Whether the script continues after a failed check.
-    pub on_finding: OnFinding,
-    /// Starts the nodes, in memory or as processes.
-    pub spawner: Box<dyn Spawner>,
-    /// Ends the run early, at a signal or a time limit.
-    pub interruption: &'i Interruption,
+}
+
+/// Returns the options for a run that prints nothing.
+#[must_use]
+pub fn silent_options(spawner: Box<dyn Spawner>, interruption: &Interruption, on_finding: OnFinding) -> RunOptions {
+    RunOptions {
+        seed: None,
+        protocol: None,
+        form: OutputForm::Plain,
+        snapshots: SnapshotOutput::Printed,
+        on_finding,
+        spawner,
+        interruption: interruption.clone(),
+        out: Sink::new("standard output", io::sink()),
+        err: Sink::new("standard error", io::sink()),
+    }
 }
 
 /// A function that chooses the lines of a run while it runs.
 pub type Driver<'d> = dyn FnMut(&mut LiveRun) -> Result<(), RunEnd> + 'd;
 
-impl RunConfig<'_> {
-    fn options(self) -> RunOptions {
-        RunOptions {
-            seed: None,
-            protocol: self.protocol,
-            form: OutputForm::Plain,
-            snapshots: SnapshotOutput::Printed,
-            on_finding: self.on_finding,
-            spawner: self.spawner,
-            interruption: self.interruption.clone(),
-            out: Sink::new("standard output", io::sink()),
-            err: Sink::new("standard error", io::sink()),
-        }
-    }
+impl RunConfig {
 
     /// Executes a script. A script with an error is a failure too, because it would prove nothing.
     pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
-        let RunConfig { protocol, switches, interruption, .. } = self;
+        let (protocol, interruption) = (self.options.protocol, &self.options.interruption.clone());
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
             Err(errors) => return Replay::failed(RunFailure::invalid_script(errors)),
         };
-        let (recorder, mut has_passed) = (HeadlineRecorder::attach(&mut observers), false);
-        let failure = catching_panics(protocol, || {
-            let outcome = run_script_with_promises(&script, self.options(), observers, switches.promises());
-            has_passed = outcome.verdict == Verdict::Passed;
-            failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption)
-        });
-        Replay { failure, has_passed }
+        let recorder = HeadlineRecorder::attach(&mut observers);
+let run = || {
+let outcome = run_script_with_promises(&script, self.options, observers, self.switches.promises());
+let failure = failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption);
+Replay { failure, has_passed: outcome.verdict == Verdict::Passed }
+};
+catching_panics(protocol, run).unwrap_or_else(Replay::failed)
     }
 
     /// Executes the lines that `driver` chooses.
     pub fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
-        let RunConfig { protocol, switches, interruption, .. } = self;
+        let (protocol, interruption) = (self.options.protocol, &self.options.interruption.clone());
         // In memory a recorder would slow down the search, and findings are soon executed again with one.
-        let recorder = protocol.is_none().then(|| HeadlineRecorder::attach(&mut observers));
-        let mut runner = Runner::new(self.options(), SCRIPT_NAME);
-        runner.set_promises(switches.promises());
+        let recorder = if protocol.is_none() { Some(HeadlineRecorder::attach(&mut observers)) } else { None };
+        let mut runner = Runner::new(self.options, SCRIPT_NAME);
+        runner.set_promises(self.switches.promises());
         for observer in observers {
             runner.add_observer(observer);
         }
         let mut run = LiveRun::new(runner, protocol);
-        let mut end = Ok(());
-        let panic = catching_panics(protocol, || {
-            end = driver(&mut run);
-            None
-        });
+let end = catching_panics(protocol, || driver(&mut run));
         let LiveRun { mut runner, plan, early_judgments, supports_power_loss, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
-        let finish = || {
+        let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
                 // Only processes that are shut down can be used again.
@@ -197,7 +181,7 @@ impl RunConfig<'_> {
             }
             failure_of(&runner.outcome(result), recorder.as_ref(), may_flood, interruption)
         };
-        let failure = panic.or_else(|| catching_panics(protocol, finish));
+        let failure = end.and_then(|end| catching_panics(protocol, || finish(end))).unwrap_or_else(Some);
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
         let assertions = &runner.cluster().assertions;
@@ -237,16 +221,15 @@ impl RunConfig<'_> {
             end
         };
         let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
-        if has_disks {
-            outcome.gaps.extend(traffic.gap_of_disks().map(SearchGap::from));
-        }
-        // In real time, packets are not events.
-        if !outcome.uses_wall_clock {
-            outcome.gaps.extend(traffic.gap().map(SearchGap::from));
-        }
-        let Tally { messages, events, .. } = traffic.tally();
-        let tally = Tally { messages, events, ..outcome.tally };
-        ScheduleOutcome { tally, states: states.take(), ..outcome }
+if has_disks && !traffic.has_disk_call() {
+outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_DISK_CALL).into());
+}
+// In real time, packets are not events.
+if !outcome.uses_wall_clock && !traffic.has_fault() {
+outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_FAULT).into());
+}
+traffic.count_into(&mut outcome.tally);
+ScheduleOutcome { states: states.take(), ..outcome }
     }
 }
 
@@ -254,7 +237,6 @@ impl RunConfig<'_> {
 type RandomDriver<'d> = dyn Fn(&mut LiveRun, TrafficObserver) -> Result<(), RunEnd> + 'd;
 
 /// The result of executing a script.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replay {
     /// What is wrong with the run, if anything is.
     pub failure: Option<RunFailure>,
@@ -281,10 +263,10 @@ fn failure_of(
 }
 
 /// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
-fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<RunFailure>) -> Option<RunFailure> {
-    catch_quietly(run).unwrap_or_else(|text| {
+fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, RunFailure> {
+catch_quietly(run).map_err(|text| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
-        Some(RunFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {text}")))
+        RunFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {text}"))
     })
 }
 
@@ -307,7 +289,7 @@ pub fn run_watched_schedule(
     watch: &Watch<'_>,
 ) -> Replay {
     let seen = FirstFailure::default();
-    let replay = servers.into().config(InMemory, interruption).run_script(text, Vec::from_iter(watch(&seen)));
+    let replay = servers.into().config(Box::new(InMemory), interruption).run_script(text, Vec::from_iter(watch(&seen)));
     seen.take().map(RunFailure::from).map_or(replay, Replay::failed)
 }
 
@@ -319,6 +301,6 @@ pub fn drive_schedule(
     watch: &Watch<'_>,
 ) -> (Plan, Option<RunFailure>) {
     let seen = FirstFailure::default();
-    let outcome = servers.into().config(InMemory, interruption).drive(driver, Vec::from_iter(watch(&seen)));
+    let outcome = servers.into().config(Box::new(InMemory), interruption).drive(driver, Vec::from_iter(watch(&seen)));
     (outcome.plan, seen.take().map(RunFailure::from).or(outcome.failure))
 }

@@ -43,7 +43,7 @@ impl ServerInvariant {
     #[must_use]
     pub fn watch(invariants: &[Self], found: &FirstFailure) -> Option<Box<dyn Observer>> {
         let observer = InvariantObserver { invariants: invariants.to_vec(), found: found.clone() };
-        (!invariants.is_empty()).then(|| Box::new(observer) as Box<dyn Observer>)
+        if invariants.is_empty() { None } else { Some(Box::new(observer)) }
     }
 }
 

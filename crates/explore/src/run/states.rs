@@ -25,7 +25,7 @@ pub type StateCode = u32;
 const MANY: usize = 3;
 
 /// An observer that collects the abstract states of a run. Clones share them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct StateObserver(Rc<RefCell<Servers>>);
 
 impl StateObserver {
@@ -33,13 +33,13 @@ impl StateObserver {
     #[must_use]
     pub fn take(&self) -> BTreeSet<StateCode> {
         let mut servers = self.0.borrow_mut();
-        servers.note_change();
+        servers.note_state();
         std::mem::take(&mut servers.seen)
     }
 }
 
 /// The servers of a run, as far as abstract states depend on them.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Servers {
     /// The servers, in the order in which they were first started.
     servers: Vec<(NodeName, ServerView)>,
@@ -54,7 +54,7 @@ struct Servers {
 }
 
 /// What is known of a server.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct ServerView {
     life: Life,
     role: Option<ServerRole>,
@@ -69,7 +69,7 @@ struct ServerView {
     last_message: u8,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Life {
     #[default]
     Runs,
@@ -80,7 +80,7 @@ enum Life {
 impl Observer for StateObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut servers = self.0.borrow_mut();
-        servers.pass_time(header.at);
+        if header.at > servers.now { servers.note_state(); servers.now = header.at; }
         servers.has_changed |= match event {
             Event::Node(name, event) if name.is_server() => servers.note(*name, event),
             Event::Outside { message, end: MessageEnd::Arrival, .. } if message.to.is_server() => {
@@ -92,17 +92,10 @@ impl Observer for StateObserver {
     }
 
     fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
-        let mut servers = self.0.borrow_mut();
-        match measure {
-            Measure::Closed { links } => {
-                servers.closed = links.to_vec();
-                servers.has_changed = true;
-            }
-            Measure::Sent { .. }
-            | Measure::Arrived { .. }
-            | Measure::Packet { .. }
-            | Measure::Leads { .. }
-            | Measure::WallClock => {}
+if let Measure::Closed { links } = measure {
+let mut servers = self.0.borrow_mut();
+servers.closed = links.to_vec();
+servers.has_changed = true;
         }
     }
 
@@ -112,19 +105,7 @@ impl Observer for StateObserver {
 }
 
 impl Servers {
-    /// Collects the present state before time advances.
-    fn pass_time(&mut self, now: Time) {
-        if now > self.now {
-            self.note_change();
-            self.now = now;
-        }
-    }
 
-    fn note_change(&mut self) {
-        if std::mem::take(&mut self.has_changed) {
-            self.note_state();
-        }
-    }
 
     fn server(&mut self, name: NodeName) -> &mut ServerView {
         let known = self.servers.iter().position(|(known, _)| *known == name);
@@ -158,23 +139,14 @@ impl Servers {
             NodeEvent::DiskLost(losses) => server.has_lost_writes = !losses.is_empty(),
             NodeEvent::Paused => server.life = Life::Paused,
             NodeEvent::Resumed => server.life = Life::Runs,
-            NodeEvent::DiskFault { .. }
-            | NodeEvent::ThreadsPlanned(_)
-            | NodeEvent::Stalled(_)
-            | NodeEvent::DiskCall(_)
-            | NodeEvent::Printed { .. }
-            | NodeEvent::DiskOrdered(_)
-            | NodeEvent::ClockFault(_)
-            | NodeEvent::TimerShifted { .. }
-            | NodeEvent::InputDeferred { .. }
-            | NodeEvent::CommandStarted { .. }
-            | NodeEvent::CommandEnded { .. } => return false,
+            _ => return false,
         }
         true
     }
 
-    /// Adds the hash of the present state.
+    /// Adds the hash of the present state, if it may have changed.
     fn note_state(&mut self) {
+if !std::mem::take(&mut self.has_changed) { return; }
         let Self { servers, closed, codes, .. } = self;
         codes.clear();
         codes.extend(servers.iter().map(|(name, server)| {
@@ -197,9 +169,7 @@ impl Servers {
         // Without the names, and in sorted order, it does not matter which server is in which state.
         codes.sort_unstable();
         let bytes: Vec<u8> = codes.iter().flat_map(|code| code.to_le_bytes()).collect();
-        let [a, b, c, d, ..] = xxh3_64(&bytes).to_le_bytes();
-        let state = StateCode::from_le_bytes([a, b, c, d]);
-        self.seen.insert(state);
+        self.seen.insert(xxh3_64(&bytes) as StateCode);
     }
 }
 

@@ -9,7 +9,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
-use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
 };
@@ -28,7 +27,7 @@ const NOVELTY_WINDOW: Span = Span::milliseconds(500);
 pub type TypeIndex = usize;
 
 /// A message, without its body.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MessageHeader {
     pub from: NodeName,
     pub to: NodeName,
@@ -36,7 +35,7 @@ pub struct MessageHeader {
 }
 
 /// A type of message that a node has sent in the step in which it received another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Reaction {
     pub kind: TypeIndex,
     /// Whether the message went back to the sender of the other.
@@ -44,7 +43,7 @@ pub struct Reaction {
 }
 
 /// A moment in a run. The death of a server ends every wait.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub enum Cue {
     /// No event: only time ends the wait.
     #[default]
@@ -62,10 +61,10 @@ pub enum Cue {
 }
 
 /// An observer of the messages of a run. Clones share what it has learned.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct TrafficObserver(Rc<RefCell<TrafficNotes>>);
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct TrafficNotes {
     types: Vec<KnownType>,
     /// When each type has last taken each link.
@@ -90,7 +89,6 @@ struct TrafficNotes {
     has_disk_call: bool,
 }
 
-#[derive(Debug)]
 struct KnownType {
     name: Arc<str>,
     reactions: Vec<Reaction>,
@@ -146,28 +144,17 @@ impl TrafficObserver {
         (0..notes.types.len()).filter(|question| notes.types[*question].reactions.contains(&answer)).collect()
     }
 
-    /// Returns a warning if no fault has had an effect.
-    pub(crate) fn gap(&self) -> Option<Gap> {
-        const MESSAGE: &str =
-            "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
-        (!self.0.borrow().has_fault).then(|| Gap::warning(GapKind::NoEffect, MESSAGE))
-    }
+/// Returns whether a fault has had an effect.
+pub(crate) fn has_fault(&self) -> bool { self.0.borrow().has_fault }
 
-    /// Returns a warning if no program has used its simulated disk.
-    pub(crate) fn gap_of_disks(&self) -> Option<Gap> {
-        const MESSAGE: &str =
-            "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
-        (!self.0.borrow().has_disk_call).then(|| Gap::warning(GapKind::NoEffect, MESSAGE))
-    }
+/// Returns whether a program has used its simulated disk.
+pub(crate) fn has_disk_call(&self) -> bool { self.0.borrow().has_disk_call }
 
-    /// Returns what has happened so far. The checks are left to the caller.
-    pub(crate) fn tally(&self) -> Tally {
-        let notes = self.0.borrow();
-        Tally {
-            messages: notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect(),
-            events: notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
-            ..Tally::default()
-        }
+/// Sets the messages and the events of a tally.
+pub(crate) fn count_into(&self, tally: &mut Tally) {
+let notes = self.0.borrow();
+tally.messages = notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect();
+tally.events = notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
     }
 }
 
@@ -263,19 +250,14 @@ impl TrafficNotes {
             MessageEvent::Lost(_) => tally.lost += 1,
             MessageEvent::Released => tally.late += 1,
             MessageEvent::Duplicated { .. } => tally.duplicated += 1,
-            MessageEvent::Delayed { .. }
-            | MessageEvent::Held
-            | MessageEvent::Reordered
-            | MessageEvent::LetThrough
-            | MessageEvent::Split { .. }
-            | MessageEvent::Injected => {}
+            _ => {}
         }
     }
 
     fn note_node(&mut self, at: Time, node: NodeName, event: &NodeEvent<'_>) {
         match event {
             NodeEvent::Step { messages, changes, .. } => {
-                self.cause = self.cause.filter(|_| messages.received.is_some());
+                if messages.received.is_none() { self.cause = None; }
                 if changes.role == Some(ServerRole::Leader) {
                     self.count("leaders");
                 }

@@ -194,11 +194,7 @@ impl ScopeOutcome {
     #[must_use]
     pub fn summary(&self) -> String {
         let ScopeProgress { schedules, states, complete, is_narrowed } = self.progress;
-        let held = if schedules == 1 {
-            "1 schedule passed".to_owned()
-        } else {
-            format!("{} schedules passed", grouped(schedules))
-        };
+        let held = format!("{} schedule{} passed", grouped(schedules), if schedules == 1 { "" } else { "s" });
         let complete = complete.map(|scope| format!("searched exhaustively up to {scope}\n")).unwrap_or_default();
         let end = match &self.end {
             ScopeEnd::Holds if schedules == 1 => "the only schedule in this scope passed".to_owned(),

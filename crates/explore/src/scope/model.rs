@@ -17,7 +17,7 @@ use crate::scope::script::{Activity, KeyAccess, NodeObservation, ScopeAction, Sc
 ///
 /// Invariants:
 /// 1. `in_flight` is sorted by link, and within a link by the time of sending.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct GlobalState {
     /// The state of each node, as an index of [`ScopeModel::locals`].
     locals: [u32; Slot::COUNT],
@@ -36,7 +36,7 @@ pub(super) struct GlobalState {
 }
 
 /// A message on a link.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 struct ModelMessage {
     link: (Slot, Slot),
     /// The number of the body. Equal bodies have equal numbers.
@@ -102,7 +102,7 @@ impl GlobalState {
 }
 
 /// A set of links, each in one direction.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct LinkSet(u128);
 
 impl LinkSet {
@@ -140,7 +140,7 @@ struct LocalState {
 }
 
 /// An input of a node: a transition, with the body of the message that it delivers.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct LocalInput {
     transition: Transition,
     body: Option<u32>,
@@ -183,7 +183,7 @@ impl ScopeModel {
             actions
                 .extend(links().filter(|(from, _)| from.is_server()).map(|(from, to)| ScopeAction::Lose { from, to }));
             actions.extend(servers.clone().map(ScopeAction::Crash));
-            actions.extend(servers.filter(|_| self.has_consensus).map(ScopeAction::Nominate));
+            if self.has_consensus { actions.extend(servers.map(ScopeAction::Nominate)); }
             actions
                 .extend(nodes.filter(|node| self.local(state, *node).observation.has_timer).map(ScopeAction::Timeout));
         }
@@ -198,20 +198,14 @@ impl ScopeModel {
         for client in Slot::clients(state.clients + 1).filter(|client| !self.local(state, *client).observation.is_busy)
         {
             for &access in accesses {
-                actions.extend(Slot::servers(scope.servers).map(|server| ScopeAction::Begin {
-                    client,
-                    server,
-                    number,
-                    access,
-                }));
+                for server in Slot::servers(scope.servers) { actions.push(ScopeAction::Begin { client, server, number, access }); }
             }
         }
     }
 
     /// Returns the messages after which a server can crash within a transition that the model knows.
     pub fn crash_points(&self, state: &GlobalState, transition: &Transition) -> Vec<Arc<CrashTrigger>> {
-        let reaction = self.reaction(state, transition.node(), &input(state, transition));
-        reaction.filter(|_| !transition.has_crash()).map(|reaction| reaction.early.clone()).unwrap_or_default()
+match self.reaction(state, transition.node(), &input(state, transition)) { Some(reaction) if !transition.has_crash() => reaction.early.clone(), _ => Vec::new() }
     }
 
     /// Returns the link of each message that a node sends in a transition that the model knows.
@@ -269,17 +263,16 @@ impl ScopeModel {
         &mut self,
         state: &GlobalState,
         transition: &Transition,
-        observations: &[(Slot, NodeObservation)],
-        activity: &Activity,
+activity: &Activity,
     ) {
         let input = input(state, transition);
-        for &(node, observation) in observations {
-            if self.reaction(state, node, &input).is_some() {
+        for &(node, observation) in &activity.observations {
+ if self.reaction(state, node, &input).is_some() {
                 continue;
             }
             let before = state.locals[node.index()];
             let is_changed = node == transition.node() || activity.stepped.contains(&node);
-            let next = if is_changed { self.successor((node, before), &input, observation) } else { before };
+            let next = if is_changed { self.successor(node, before, &input, observation) } else { before };
             let sent = activity.sent.iter().filter(|message| message.from == node);
             let sent = sent.map(|message| ModelMessage {
                 link: (node, message.to),
@@ -291,7 +284,7 @@ impl ScopeModel {
     }
 
     /// Returns the state of a node that has had an input in the state `before`.
-    fn successor(&mut self, (node, before): (Slot, u32), input: &LocalInput, observation: NodeObservation) -> u32 {
+    fn successor(&mut self, node: Slot, before: u32, input: &LocalInput, observation: NodeObservation) -> u32 {
         let mut led = self.locals[before as usize].led.clone();
         led.extend(observation.leads_in.filter(|term| !led.contains(term)));
         let hash = if observation.state.is_some() {

@@ -19,10 +19,7 @@ use splitbrain_protocols::{BuggyServer, Consistency, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use crate::action::{
-    Action, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
-    SelectedNodes, ServerAction, SetupAction,
-};
+use crate::action::{Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction};
 use crate::plan::Plan;
 use crate::run::failure::{FirstFailure, RunFailure};
 use crate::run::live::{LiveRun, RunEnd};
@@ -71,6 +68,7 @@ pub(super) enum ScopeAction {
     Crash(Slot),
     /// The clock of a node jumps to its next timer.
     Timeout(Slot),
+    /// A server is asked to lead.
     Nominate(Slot),
 }
 
@@ -219,16 +217,16 @@ impl ScopeSubject<'_> {
     pub(super) fn judge(&self, scope: Scope, path: &[Transition], epilogue: Epilogue) -> Result<bool, FailedScript> {
         let mut is_judged = false;
         let mut driver = |run: &mut LiveRun| {
-            run.announce([&Action::VERIFY_ALL])?;
+            run.announce([&Action::VerifyAll])?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
-            path.iter().try_for_each(|transition| writer.take(transition))?;
+            for transition in path { writer.take(transition)?; }
             match epilogue {
                 Epilogue::Verify if writer.run.cluster().held_messages().next().is_some() => Err(diverged()),
                 Epilogue::VerifyUnfinished => writer.end(),
                 Epilogue::Verify => {
                     (self.at_end)(writer.run);
                     writer.end()?;
-                    is_judged = run.runner().judgments() > 0;
+                    is_judged = run.runner.judgments() > 0;
                     Ok(())
                 }
                 Epilogue::Nothing => Err(RunEnd::Abandoned),
@@ -245,14 +243,9 @@ impl ScopeSubject<'_> {
         run_watched_schedule(&plan.to_string(), self.servers, self.interruption, &watch).failure
     }
 
-    /// Executes transitions, and returns what `read` makes of the run and of the activity in the last transition.
+    /// Executes transitions, and returns the activity in the last one, with what `nodes` are like after it.
     /// Returns `None` if the run was interrupted.
-    pub(super) fn probe<T>(
-        &self,
-        scope: Scope,
-        path: &[Transition],
-        read: impl Fn(&LiveRun, Activity) -> T,
-    ) -> Result<Option<T>, FailedScript> {
+    pub(super) fn probe(&self, scope: Scope, path: &[Transition], nodes: &[Slot]) -> Result<Option<Activity>, FailedScript> {
         let (recorder, mut result) = (ActivityRecorder::default(), None);
         let mut driver = |run: &mut LiveRun| {
             let mut writer = ScopeWriter::begin(run, self, scope)?;
@@ -262,7 +255,8 @@ impl ScopeSubject<'_> {
                 }
                 writer.take(transition)?;
             }
-            result = Some(read(run, recorder.0.take().unwrap_or_default()));
+            let observations = nodes.iter().map(|node| (*node, self.observe_node(run, *node))).collect();
+result = Some(Activity { observations, ..recorder.0.take().unwrap_or_default() });
             Err(RunEnd::Abandoned)
         };
         let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
@@ -271,9 +265,9 @@ impl ScopeSubject<'_> {
     }
 
     /// Returns what a node is like now.
-    pub(super) fn observe_node(&self, run: &LiveRun, node: Slot) -> NodeObservation {
+    fn observe_node(&self, run: &LiveRun, node: Slot) -> NodeObservation {
         let (cluster, name) = (run.cluster(), node.name());
-        let machine = cluster.machine(name).filter(|_| node.is_server()).and_then(self.view.0);
+        let machine = if node.is_server() { cluster.machine(name).and_then(self.view.0) } else { None };
         let state = machine.map(|machine| {
             let mut hasher = Xxh3::new();
             format!("{machine:?}").hash(&mut hasher);
@@ -283,15 +277,15 @@ impl ScopeSubject<'_> {
         let status = cluster.reported_status(name);
         NodeObservation {
             state,
-            leads_in: status.term.filter(|_| status.role == Some(ServerRole::Leader)),
+            leads_in: if status.role == Some(ServerRole::Leader) { status.term } else { None },
             has_timer: cluster.time_to_timer(name).is_some(),
-            is_busy: run.runner().is_busy(name),
+            is_busy: run.runner.is_busy(name),
         }
     }
 }
 
 /// What can be seen of a node between two transitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct NodeObservation {
     /// The hash of the machine, the disk and the timers. `None` if the machine does not show its state.
     pub state: Option<u128>,
@@ -323,9 +317,9 @@ impl<'r> ScopeWriter<'r> {
         // Scripts can name only the included protocols.
         let protocol = Protocol::named(name).map(|named| named.name);
         let cluster =
-            ClusterSetup { clients: Some(operations.into()), protocol, ..ClusterSetup::with_servers(servers.into()) };
-        run.perform(SetupAction::Cluster(cluster))?;
-        run.perform(LinkAction::Delay { nodes: SelectedNodes::Any, delay: Span(0), jitter: None })?;
+            ClusterSetup { clients: Some(operations.into()), servers: servers.into(), protocol, ..Default::default() };
+        run.perform(Action::Cluster(cluster))?;
+        run.perform(LinkAction::Delay { nodes: SelectedNodes::All, delay: Span(0), jitter: None })?;
         if has_consensus {
             run.perform(ServerAction::Nominate(NodeName::server(1)))?;
         }
@@ -335,7 +329,7 @@ impl<'r> ScopeWriter<'r> {
             // A user's machine may ignore `nominate`, and elect by its timers.
             run.wait_until(Span::seconds(2), &mut |cluster| cluster.leader().is_some())?;
         }
-        run.perform(LinkAction::Hold(SelectedLinks::both_ways(SelectedNodes::Any, SelectedNodes::Any).into()))?;
+        run.perform(LinkAction::Hold(SelectedLinks::both_ways(SelectedNodes::All, SelectedNodes::All).into()))?;
         let joined = Slot::clients(operations).zip(Slot::servers(servers).cycle()).collect();
         Ok(Self { run, scope, has_consensus, joined, used: BTreeSet::new(), jumps: BTreeMap::new() })
     }
@@ -356,7 +350,8 @@ impl<'r> ScopeWriter<'r> {
             ScopeAction::Deliver { from, .. } => self.deliver(1, from.name(), node),
             ScopeAction::Lose { from, .. } => {
                 let link = SelectedLinks::one_way(from.name(), node);
-                self.run.perform_all([LinkAction::Cut(link.clone()), LinkAction::Mend(link)])
+                self.run.perform(LinkAction::Cut(link.clone()))?;
+self.run.perform(LinkAction::Mend(link))
             }
             ScopeAction::Crash(_) => self.run.perform(ServerAction::Crash(node.into())),
             ScopeAction::Timeout(slot) => self.jump_to_timer(slot),
@@ -379,8 +374,8 @@ impl<'r> ScopeWriter<'r> {
             KeyAccess::Put => KeyRequest::Put(number.into()),
             KeyAccess::Get => KeyRequest::Get,
         };
-        let operation = KeyOperation { client: client.name(), key: KEY, request };
-        self.run.perform(ClientAction::Async { number: number.into(), operation })
+        let operation = KeyOperation { client: client.name(), key: KEY, request, async_id: Some(number.into()) };
+self.run.perform(Action::Operation(operation))
     }
 
     fn deliver(&mut self, count: usize, from: NodeName, to: NodeName) -> Result<(), RunEnd> {
@@ -391,7 +386,7 @@ impl<'r> ScopeWriter<'r> {
         if self.joined.insert(client, server) == Some(server) {
             return Ok(());
         }
-        self.run.perform(ClientAction::Join { client: client.name(), server: server.name() })
+        self.run.perform(Action::Join(client.name(), server.name()))
     }
 
     fn jump_to_timer(&mut self, node: Slot) -> Result<(), RunEnd> {
@@ -432,10 +427,10 @@ impl<'r> ScopeWriter<'r> {
             if !self.joined.contains_key(&client) {
                 self.join(client, server)?;
             }
-            let get = KeyOperation { client: client.name(), key: KEY, request: KeyRequest::Get };
-            self.run.perform(ClientAction::Call(get))?;
+            let get = KeyOperation { client: client.name(), key: KEY, request: KeyRequest::Get, async_id: None };
+            self.run.perform(Action::Operation(get))?;
         }
-        self.run.perform(Action::VERIFY_ALL)
+        self.run.perform(Action::VerifyAll)
     }
 }
 
@@ -454,6 +449,8 @@ pub(super) struct Activity {
     pub before_sync: usize,
     /// The nodes that took a step.
     pub stepped: BTreeSet<Slot>,
+/// What the nodes of interest are like afterwards.
+pub observations: Vec<(Slot, NodeObservation)>,
 }
 
 /// A message that a node has sent.

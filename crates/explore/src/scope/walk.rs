@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use crate::plan::Plan;
 use crate::run::failure::FailureCause;
-use crate::run::live::LiveRun;
 use crate::run::tally::NOTHING_JUDGED;
 use crate::scope::model::{GlobalState, LinkSet, ScopeModel};
 use crate::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
@@ -46,10 +45,8 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
         progress = walk.progress;
         result?;
         let needs_evidence = search.subject.servers.switches.checks_servers() && search.subject.invariants.is_empty();
-        match needs_evidence && !walk.has_judged.into_inner() {
-            true => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
-            false => Ok(()),
-        }
+        let is_vacuous = needs_evidence && !walk.has_judged.into_inner();
+if is_vacuous { Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())) } else { Ok(()) }
     });
     let end = match result {
         Ok(()) => ScopeEnd::Holds,
@@ -117,11 +114,9 @@ impl<'w> Walk<'w> {
     fn begin(search: &'w ScopeSearch<'w>) -> Result<(Self, GlobalState), Halt> {
         let ScopeSearch { scope, subject, .. } = *search;
         scope.check().map_err(Halt::Incomplete)?;
-        let nodes = Slot::servers(scope.servers).chain(Slot::clients(scope.operations));
-        let observe =
-            |run: &LiveRun, _| nodes.clone().map(|node| (node, subject.observe_node(run, node))).collect::<Vec<_>>();
-        let observations = subject.probe(scope, &[], observe).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
-        let (model, first) = ScopeModel::new(&subject, &observations);
+        let nodes: Vec<_> = Slot::servers(scope.servers).chain(Slot::clients(scope.operations)).collect();
+let start = subject.probe(scope, &[], &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
+let (model, first) = ScopeModel::new(&subject, &start.observations);
         let walk = Self {
             search,
             model,
@@ -164,7 +159,7 @@ impl<'w> Walk<'w> {
         let depth = self.ancestors.len();
         // A state with an urgent message has no choice of actions, so it is not worth its memory.
         if state.urgent_link().is_some() || self.enter(state)? {
-            self.choices(state)?.iter().try_for_each(|transition| self.follow(state, transition))?;
+            for transition in self.choices(state)? { self.follow(state, &transition)?; }
         }
         self.ancestors.truncate(depth);
         if self.has_unchecked_state { self.collect(Epilogue::Nothing) } else { Ok(()) }
@@ -256,14 +251,9 @@ impl<'w> Walk<'w> {
     /// Executes the path, whose last transition the model does not know. Returns the state after it.
     fn learn(&mut self, state: &GlobalState, transition: &Transition) -> Result<GlobalState, Halt> {
         let ScopeSearch { scope, subject, .. } = *self.search;
-        let read = |run: &LiveRun, activity| {
-            let observations =
-                self.model.affected(state, transition).map(|node| (node, subject.observe_node(run, node)));
-            (observations.collect::<Vec<_>>(), activity)
-        };
-        let probed = subject.probe(scope, &self.path, read).map_err(Halt::Failed)?;
-        let (observations, activity) = probed.ok_or_else(Halt::out_of_time)?;
-        self.model.learn(state, transition, &observations, &activity);
+        let nodes: Vec<_> = self.model.affected(state, transition).collect();
+let activity = subject.probe(scope, &self.path, &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
+self.model.learn(state, transition, &activity);
         Ok(self.model.after(state, transition).expect("the model has just learned the transition"))
     }
 }

@@ -4,7 +4,6 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use splitbrain_core::base::SystemError;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -20,7 +19,7 @@ use crate::search::coverage::Coverage;
 use crate::search::processes::{ProgramRunner, is_same_on_processes};
 use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart, kills_program};
 use crate::search::saving::file_name;
-use crate::search::{FinishedSchedule, ScheduleRunner, Search, search};
+use crate::search::{ScheduleRunner, Search, search};
 use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
 
@@ -60,21 +59,13 @@ pub enum CampaignEvent<'e> {
     Shrinking(&'e Counterexample),
     /// A shorter plan is about to run.
     Attempt,
-    /// A plan has passed when it was run again.
-    NotReproduced(&'e Counterexample),
-    /// The search was stopped while this seed was being shrunk.
-    PartlyShrunk(u64),
-    /// The plan of this seed behaves differently on processes than in memory.
-    DiffersOnProcesses(u64),
-    /// A plan could not be repeated on processes.
-    NotConfirmed(SystemError),
-    /// The script of this seed could not be written.
-    NotSaved(u64, SystemError),
+/// Something has gone wrong with a finding, which is still reported.
+Warning(String),
 }
 
-/// Why a search has no result.
+/// Why a search, or a sweep of crash points, has no result.
 #[derive(Debug, thiserror::Error)]
-pub enum CampaignError {
+pub enum SearchError {
     /// The script or the options are invalid, or the program does not start.
     #[error("{0}")]
     Invalid(String),
@@ -83,41 +74,34 @@ pub enum CampaignError {
     Environment(#[from] SystemError),
 }
 
-/// What the schedules have reached so far.
-#[derive(Default)]
-struct Reached {
-    coverage: Coverage,
-    tally: Tally,
-    supports_power_loss: bool,
-}
 
 impl Campaign<'_> {
     /// Runs the search. Also returns whether the servers of a program can lose power.
     ///
     /// # Errors
     /// A schedule fails for a reason that is not a finding.
-    pub fn run(&self) -> Result<(SearchReport, bool), CampaignError> {
-        let reached = Mutex::new(Reached::default());
-        let (found, schedules) = search(&Search {
+    pub fn run(&self) -> Result<(SearchReport, bool), SearchError> {
+        let options = Search {
             seeds: self.part.seeds,
             jobs: self.jobs,
             findings: self.part.findings,
             runner: &|worker| self.schedule_runner(worker),
-            tried: &|FinishedSchedule { seed, outcome }: &FinishedSchedule| {
-                let mut reached = reached.lock().expect("no thread panics with it");
-                reached.coverage.add(*seed, &outcome.states);
-                reached.tally.add(&outcome.tally);
-                reached.supports_power_loss |= outcome.supports_power_loss;
-                (self.notify)(CampaignEvent::Tried(outcome, reached.coverage.states()));
-            },
             keep: &|found| self.keep(found),
             is_over: &|| self.is_over(),
-        });
-        let found = found.into_iter().collect::<Result<_, _>>()?;
-        let Reached { coverage, tally, supports_power_loss } = reached.into_inner().expect("no thread panics with it");
-        let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
-        Ok((report.with_tally(tally), supports_power_loss))
+};
+let (mut coverage, mut tally, mut supports_power_loss) = (Coverage::default(), Tally::default(), false);
+let (found, schedules) = search(&options, &mut |seed, outcome| {
+coverage.add(seed, &outcome.states);
+tally.add(&outcome.tally);
+supports_power_loss |= outcome.supports_power_loss;
+(self.notify)(CampaignEvent::Tried(outcome, coverage.states()));
+});
+let found = found.into_iter().collect::<Result<_, _>>()?;
+let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
+Ok((report.with_tally(tally), supports_power_loss))
     }
+
+fn warn(&self, text: String) { (self.notify)(CampaignEvent::Warning(text)); }
 
     fn is_over(&self) -> bool {
         self.interruption.early_end().is_some()
@@ -133,7 +117,7 @@ impl Campaign<'_> {
         match self.new_processes() {
             Ok((directory, processes)) => {
                 let processes = if self.jobs > 1 { processes.for_worker(worker) } else { processes };
-                let mut runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
+                let runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
                 Box::new(move |seed| runner.draw(schedule, seed))
             }
             Err(error) => {
@@ -156,11 +140,12 @@ impl Campaign<'_> {
     }
 
     /// Shrinks a schedule that has failed, and saves its script.
-    fn keep(&self, found: Counterexample) -> Result<ReportedSchedule, CampaignError> {
+    fn keep(&self, found: Counterexample) -> Result<ReportedSchedule, SearchError> {
         let seed = found.seed;
         let (found, repeated) = self.shrink(found)?;
         if self.is_over() {
-            (self.notify)(CampaignEvent::PartlyShrunk(seed));
+            let remedy = format!("rerun with `--seeds {seed}` to shrink it");
+self.warn(format!("the search stopped before the script for seed {seed} was fully shrunk; {remedy}"));
         }
         let (name, plant) = match self.subject {
             SearchSubject::Protocol(servers) => {
@@ -172,14 +157,14 @@ impl Campaign<'_> {
         let kills_program = kills_program(&found.plan);
         let mut reported = ReportedSchedule { repeated, kills_program, ..ReportedSchedule::new(found.into(), plant) };
         if let Err(error) = reported.save(self.out, Path::new(&name)) {
-            (self.notify)(CampaignEvent::NotSaved(seed, error));
+            self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }
         Ok(reported)
     }
 
-    fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), CampaignError> {
+    fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), SearchError> {
         match (found.failure.cause, self.subject) {
-            (FailureCause::InvalidScript, _) => Err(CampaignError::Invalid(found.failure.text)),
+            (FailureCause::InvalidScript, _) => Err(SearchError::Invalid(found.failure.text)),
             (FailureCause::Environment, _) => {
                 let source = io::Error::other(found.failure.text);
                 Err(SystemError { attempt: "run a schedule".to_owned(), source }.into())
@@ -200,12 +185,12 @@ impl Campaign<'_> {
     }
 
     /// Returns an error if a program has failed at its start, and does so again.
-    fn check_startup(&self, found: &Counterexample, schedule: &ProgramSchedule) -> Result<(), CampaignError> {
+    fn check_startup(&self, found: &Counterexample, schedule: &ProgramSchedule) -> Result<(), SearchError> {
         // The exit of a program that uses TCP may be noticed only after the next command has begun.
         if schedule.ends_at_start(&found.plan) || found.failure.cause == FailureCause::Exit {
-            let mut runner = self.program_runner()?;
+            let runner = self.program_runner()?;
             if let Some(failure) = schedule.startup_plans().iter().find_map(|plan| runner.run(plan, None)) {
-                return Err(CampaignError::Invalid(format!("the program failed to start: {}", failure.text)));
+                return Err(SearchError::Invalid(format!("the program failed to start: {}", failure.text)));
             }
         }
         Ok(())
@@ -229,22 +214,28 @@ impl Campaign<'_> {
         }
         let shorter = self.program_runner()?.shrink(found, schedule, &on_attempt);
         if shorter.is_none() && !self.is_over() {
-            (self.notify)(CampaignEvent::NotReproduced(found));
+            let (seed, may_be_timeout) = (found.seed, found.failure.cause == FailureCause::NodeFault);
+let other = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };
+self.warn(format!("seed {seed} failed once but not when rerun: the program is nondeterministic{other}"));
         }
         Ok((shorter.unwrap_or_else(|| found.completed(schedule)), None))
     }
 
     /// Repeats a failure of servers in memory with servers as processes, which must behave alike.
     fn confirm_on_processes(&self, found: &Counterexample, servers: ServersUnderTest) {
-        let compare = || {
+        let compare = || -> Result<bool, SystemError> {
             let (_directory, processes) = self.new_processes()?;
             Ok(is_same_on_processes(&found.plan.to_string(), servers, processes, self.interruption))
         };
         // A thread that starts processes is bound to one CPU together with them, and this one continues the search.
         match std::thread::scope(|scope| scope.spawn(compare).join()).expect("panics are caught within it") {
-            Ok(false) if !self.is_over() => (self.notify)(CampaignEvent::DiffersOnProcesses(found.seed)),
+            Ok(false) if !self.is_over() => self.warn(format!(
+                "seed {}: the script behaves differently when the servers run as separate processes; this is a bug in \
+                 splitbrain, please report it with the script",
+                found.seed
+            )),
             Ok(_) => {}
-            Err(error) => (self.notify)(CampaignEvent::NotConfirmed(error)),
+            Err(error) => self.warn(error.to_string()),
         }
     }
 }

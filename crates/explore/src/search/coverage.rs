@@ -16,14 +16,12 @@ use crate::run::states::StateCode;
 pub struct Coverage(BTreeMap<StateCode, u64>);
 
 impl Coverage {
-    /// Adds the states that a seed has reached. Returns how many of them are new.
-    pub fn add(&mut self, seed: u64, states: &BTreeSet<StateCode>) -> usize {
-        let before = self.0.len();
+    /// Adds the states that a seed has reached.
+    pub fn add(&mut self, seed: u64, states: &BTreeSet<StateCode>) {
         for &state in states {
             // Schedules may finish in any order, so the least seed counts as the first.
             self.0.entry(state).and_modify(|first| *first = seed.min(*first)).or_insert(seed);
         }
-        self.0.len() - before
     }
 
     /// Adds the states that other seeds have reached.
@@ -75,11 +73,7 @@ mod tests {
             (1..=9).map(|seed| (seed, (0..5).map(|n| (n * 7) % (seed as u32 + 3)).collect())).collect();
         let of = |part: &dyn Fn(u64) -> bool| {
             let mut coverage = Coverage::default();
-            seeds
-                .iter()
-                .rev()
-                .filter(|(seed, _)| part(*seed))
-                .for_each(|(seed, states)| assert!(coverage.add(*seed, states) <= states.len()));
+for (seed, states) in seeds.iter().rev().filter(|(seed, _)| part(*seed)) { coverage.add(*seed, states); }
             coverage
         };
         let mut joined = of(&|seed| seed % 2 == 0);

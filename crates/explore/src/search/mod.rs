@@ -12,7 +12,7 @@ pub mod report;
 pub mod saving;
 
 use std::collections::BTreeMap;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 
 use splitbrain_core::base::Shard;
 use splitbrain_core::base::log_target::SEARCH;
@@ -55,14 +55,6 @@ impl SeedRange {
     }
 }
 
-/// A schedule that was executed.
-#[derive(Clone, Debug)]
-pub struct FinishedSchedule {
-    /// The seed of the schedule.
-    pub seed: u64,
-    /// The result of its run.
-    pub outcome: ScheduleOutcome,
-}
 
 /// A function that executes the schedules of seeds, one after the other.
 pub type ScheduleRunner<'r> = Box<dyn FnMut(u64) -> ScheduleOutcome + 'r>;
@@ -77,8 +69,6 @@ pub struct Search<'s, R> {
     pub findings: usize,
     /// Creates the runner of the thread with this index.
     pub runner: &'s (dyn Fn(usize) -> ScheduleRunner<'s> + Sync),
-    /// Receives every schedule that counts, in the order of the seeds.
-    pub tried: &'s (dyn Fn(&FinishedSchedule) + Sync),
     /// Receives every schedule that counts and has failed, while others are still executed. Its results are what the
     /// search returns.
     pub keep: &'s (dyn Fn(Counterexample) -> R + Sync),
@@ -94,28 +84,32 @@ const MAX_AHEAD: u64 = 1_024;
 /// Returns what [`Search::keep`] made of the failed schedules, sorted by seed, and how many schedules were tried. The
 /// tried schedules begin with the first seed and have no gap. If enough have failed, they end with the last of these.
 /// So the result does not depend on the number of CPUs. Only when the time is over, schedules that failed after a
-/// gap are returned too.
+/// gap are returned too. `tried` receives every schedule that counts, in the order of the seeds.
 #[must_use]
-pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
-    let progress = SharedProgress::default();
-    let kept: Mutex<Vec<(u64, R)>> = Mutex::default();
+pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &ScheduleOutcome) + Send)) -> (Vec<R>, u64) {
+    let progress = Progress { tried, next: 0, over: 0, waiting: BTreeMap::new(), wanted: search.findings, is_ended: false };
+    let shared = SharedProgress { state: Mutex::new(progress), has_changed: Condvar::new() };
+    let kept = Mutex::new(BTreeMap::new());
     let keep = |found: Counterexample| {
         let (seed, one) = (found.seed, (search.keep)(found));
-        kept.lock().expect("no thread panics with it").push((seed, one));
+        kept.lock().expect("no thread panics with it").insert(seed, one);
     };
     let work = |worker| {
-        let _ends = EndsInPanic(&progress);
+        let _end = EndOnDrop(&shared);
         let mut runner = (search.runner)(worker);
-        while let Some((position, seed)) = progress.next(search) {
+        while let Some(position) = shared.next_position()
+            && let Some(seed) = search.seeds.at(position)
+            && !(search.is_over)()
+        {
             log::info!(target: SEARCH, "seed {seed} begins");
             let mut outcome = runner(seed);
             log::info!(target: SEARCH, "seed {seed} ends, failure: {:?}", outcome.failure);
             outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.
-                return progress.end();
+                return;
             }
-            for found in progress.finish(position, FinishedSchedule { seed, outcome }, search) {
+            for found in shared.finish(position, seed, outcome) {
                 keep(found);
             }
         }
@@ -125,105 +119,81 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
             scope.spawn(move || work(worker));
         }
     });
-    let Progress { over, waiting, failed, .. } = progress.state.into_inner().expect("no thread panics with it");
+    let Progress { over, waiting, wanted, .. } = shared.state.into_inner().expect("no thread panics with it");
     // When the time is over, schedules may have finished while one before them did not. A failure among them is worth
     // keeping.
-    let after_gap = waiting.into_values().filter_map(FinishedSchedule::found);
-    for found in after_gap.take(search.findings - failed) {
+    for found in waiting.into_values().filter_map(|(seed, outcome)| counterexample(seed, outcome)).take(wanted) {
         keep(found);
     }
-    let mut kept = kept.into_inner().expect("no thread panics with it");
-    kept.sort_by_key(|(seed, _)| *seed);
-    (kept.into_iter().map(|(_, one)| one).collect(), over)
+    (kept.into_inner().expect("no thread panics with it").into_values().collect(), over)
 }
 
-impl FinishedSchedule {
-    /// Returns the schedule if it has failed.
-    fn found(self) -> Option<Counterexample> {
-        let Self { seed, outcome: ScheduleOutcome { plan, failure, uses_wall_clock, .. } } = self;
-        Some(Counterexample { seed, plan, failure: failure?, uses_wall_clock })
-    }
+fn counterexample(seed: u64, outcome: ScheduleOutcome) -> Option<Counterexample> {
+    let ScheduleOutcome { plan, failure, uses_wall_clock, .. } = outcome;
+    Some(Counterexample { seed, plan, failure: failure?, uses_wall_clock })
 }
 
 /// The progress of a search, shared by its threads.
-#[derive(Default)]
-struct SharedProgress {
-    state: Mutex<Progress>,
+struct SharedProgress<'t> {
+    state: Mutex<Progress<'t>>,
     /// Signals that further schedules may begin, or that none will begin any more.
     has_changed: Condvar,
 }
 
-#[derive(Default)]
-struct Progress {
+
+
+struct Progress<'t> {
+tried: &'t mut (dyn FnMut(u64, &ScheduleOutcome) + Send),
     /// The position of the next schedule to begin.
     next: u64,
     /// How many schedules are finished, counted from the first without a gap.
     over: u64,
-    /// Finished schedules after the first unfinished one, by position. Their number is bounded by [`MAX_AHEAD`].
-    waiting: BTreeMap<u64, FinishedSchedule>,
-    /// How many schedules have failed, of those that count.
-    failed: usize,
+    /// The seeds and outcomes after the first unfinished schedule, by position: at most [`MAX_AHEAD`].
+    waiting: BTreeMap<u64, (u64, ScheduleOutcome)>,
+    /// How many more schedules have to fail.
+wanted: usize,
     /// Whether no further schedule may begin.
     is_ended: bool,
 }
 
-impl SharedProgress {
-    /// Waits until the next schedule may begin. Returns its position and its seed, or `None` if the search ends.
-    fn next<R>(&self, search: &Search<'_, R>) -> Option<(u64, u64)> {
-        let mut state = self.lock();
+
+impl SharedProgress<'_> {
+    /// Waits until the next schedule may begin. Returns its position, or `None` if the search ends.
+    fn next_position(&self) -> Option<u64> {
+        let mut state = self.state.lock().expect("no thread panics with it");
         while !state.is_ended && state.next >= state.over + MAX_AHEAD {
             state = self.has_changed.wait(state).expect("no thread panics with it");
         }
-        if state.is_ended || (search.is_over)() {
-            return None;
-        }
-        let position = state.next;
-        let seed = search.seeds.at(position)?;
         state.next += 1;
-        Some((position, seed))
+        if state.is_ended { None } else { Some(state.next - 1) }
     }
 
     /// Records a finished schedule. Returns the failed schedules that count from now on: with it, a gap may have
     /// closed.
-    fn finish<R>(&self, position: u64, tried: FinishedSchedule, search: &Search<'_, R>) -> Vec<Counterexample> {
-        let mut state = self.lock();
+    fn finish(&self, position: u64, seed: u64, outcome: ScheduleOutcome) -> Vec<Counterexample> {
+        let state = &mut *self.state.lock().expect("no thread panics with it");
         let mut found = Vec::new();
-        state.waiting.insert(position, tried);
+        state.waiting.insert(position, (seed, outcome));
         // Schedules after the last finding that was asked for do not count, so that the result is always the same.
-        while state.failed < search.findings {
-            let over = state.over;
-            let Some(tried) = state.waiting.remove(&over) else { break };
+        while found.len() < state.wanted && let Some((seed, outcome)) = state.waiting.remove(&state.over) {
             state.over += 1;
-            (search.tried)(&tried);
-            if let Some(one) = tried.found() {
-                found.push(one);
-                state.failed += 1;
-                state.is_ended |= state.failed == search.findings;
-            }
+            (state.tried)(seed, &outcome);
+            found.extend(counterexample(seed, outcome));
         }
+        state.wanted -= found.len();
+        state.is_ended |= state.wanted == 0;
         self.has_changed.notify_all();
         found
     }
-
-    fn end(&self) {
-        self.lock().is_ended = true;
-        self.has_changed.notify_all();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Progress> {
-        self.state.lock().expect("no thread panics with it")
-    }
 }
 
-/// Ends the search if its thread panics. Otherwise the other threads would wait for the schedule of that thread
-/// forever.
-struct EndsInPanic<'p>(&'p SharedProgress);
+/// Lets no further schedule begin once a thread has ended: it has run out of seeds or time, or has panicked. The others
+/// might wait for its schedule forever.
+struct EndOnDrop<'p, 't>(&'p SharedProgress<'t>);
 
-impl Drop for EndsInPanic<'_> {
+impl Drop for EndOnDrop<'_, '_> {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.0.state.lock().unwrap_or_else(PoisonError::into_inner).is_ended = true;
-            self.0.has_changed.notify_all();
-        }
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner).is_ended = true;
+        self.0.has_changed.notify_all();
     }
 }

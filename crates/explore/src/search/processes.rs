@@ -14,7 +14,7 @@ use splitbrain_sim::experiment::OnFinding;
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::failure::{FailureCause, RunFailure};
-use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
+use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest, silent_options};
 use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
 
@@ -28,12 +28,12 @@ pub fn is_same_on_processes(
 ) -> bool {
     let servers = servers.into();
     let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
-    let hashed = |run: RunConfig<'_>| {
+    let hashed = |run: RunConfig| {
         let hash = TraceHash::default();
         (run.run_script(text, vec![Box::new(hash.clone())]).failure, hash.text())
     };
-    let in_memory = hashed(servers.config(InMemory, interruption));
-    let on_processes = hashed(servers.config(processes, interruption));
+    let in_memory = hashed(servers.config(Box::new(InMemory), interruption));
+    let on_processes = hashed(servers.config(Box::new(processes), interruption));
     // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
     let fails = |(failure, _): &(Option<RunFailure>, _)| {
         failure.as_ref().is_some_and(|failure| matches!(failure.cause, FailureCause::Panic | FailureCause::NodeFault))
@@ -58,8 +58,8 @@ impl ProgramRunner {
 
     /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
     /// the result is that of a second run, in which the server must be ready only after the faults.
-    pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
-        let mut draw = |line: Option<usize>| {
+    pub fn draw(&self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
+        let draw = |line: Option<usize>| {
             self.confirm_on_new_processes(&|run| {
                 run.draw(&|run, traffic| schedule.drive(run, seed, traffic, line), None)
             })
@@ -72,28 +72,27 @@ impl ProgramRunner {
     }
 
     /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
-    pub fn run(&mut self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
+    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
         self.confirm_on_new_processes(&|run| replay(run, plan, tail, Vec::new())).failure
     }
 
     /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
     pub fn shrink(
-        &mut self,
+        &self,
         found: &Counterexample,
         schedule: &ProgramSchedule,
         on_attempt: &dyn Fn(),
     ) -> Option<Counterexample> {
-        let runner = RefCell::new(self);
         let run = |plan: &Plan, tail| {
             on_attempt();
             // A plan that merely isolates a restarted server would still fail after the bug is fixed.
-            runner.borrow_mut().run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())
+            self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())
         };
-        found.shrunk_for_program(schedule, &run, &|plan, tail| runner.borrow_mut().random_stalls(plan, tail))
+        found.shrunk_for_program(schedule, &run, &|plan, tail| self.random_stalls(plan, tail))
     }
 
     /// Executes a plan, as [`Self::run`] does, and returns its random stalls.
-    fn random_stalls(&mut self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
+    fn random_stalls(&self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
         let recorder = StallRecorder::default();
         // After an error no list of stalls will fail, and the plan keeps its random ones.
         if let Ok(run) = self.next_run() {
@@ -103,7 +102,7 @@ impl ProgramRunner {
     }
 
     /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.
-    fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
+    fn confirm_on_new_processes(&self, execute: &dyn Fn(RunConfig) -> ScheduleOutcome) -> ScheduleOutcome {
         if self.interruption.early_end().is_some() {
             return ScheduleOutcome::default();
         }
@@ -116,19 +115,14 @@ impl ProgramRunner {
         outcome
     }
 
-    fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
+    fn next_run(&self) -> Result<RunConfig, SystemError> {
         let spawner = Box::new(self.processes.for_next_run()?);
-        Ok(RunConfig {
-            protocol: None,
-            switches: SearchSwitches::whole(),
-            on_finding: OnFinding::Continue,
-            spawner,
-            interruption: &self.interruption,
-        })
+let options = silent_options(spawner, &self.interruption, OnFinding::Continue);
+Ok(RunConfig { options, switches: SearchSwitches::whole() })
     }
 }
 
-fn replay(run: RunConfig<'_>, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+fn replay(run: RunConfig, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
     match tail {
         Some(tail) => run.drive(&mut |run| replay_prefix(run, plan, tail), observers),
         None => ScheduleOutcome { failure: run.run_script(&plan.to_string(), observers).failure, ..Default::default() },
@@ -162,7 +156,7 @@ mod tests {
         let (nodes, interruption) = (TemporaryDirectory::new().unwrap(), Interruption::default());
         let limit = Duration::from_secs(1);
         let processes = Processes::on_this_processor("unused".into(), nodes.path().into(), limit, interruption.clone());
-        let mut runner = ProgramRunner::new(processes, nodes, &interruption);
+        let runner = ProgramRunner::new(processes, nodes, &interruption);
         for (is_supervised_timeout, failing_runs, expected) in
             [(true, 1, (false, 2)), (true, 9, (true, 2)), (false, 1, (true, 1))]
         {

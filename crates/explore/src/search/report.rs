@@ -16,7 +16,7 @@ use splitbrain_sim::experiment::{Script, Statement};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::nemesis::machines::script_of_seed;
-use crate::plan::Plan;
+use crate::plan::{Plan, PlanLine};
 use crate::planted::{BUGS, PlantedBug};
 use crate::run::failure::Flaw;
 use crate::run::gaps::SearchGap;
@@ -31,7 +31,7 @@ use crate::shrink::repeat::FailureCount;
 const REPORT_VERSION: u64 = 1;
 
 /// The result of a search.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchReport {
     version: u64,
     /// The release of `master`, followed by `+` and a digest of how it draws schedules.
@@ -75,7 +75,8 @@ pub struct SearchReport {
     /// What the search could not test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<SearchGap>,
-    digest: Digest,
+/// The digest of the result.
+pub digest: Digest,
 }
 
 /// The reason why a search without a failure is no pass.
@@ -126,8 +127,9 @@ impl ReportedSchedule {
     }
 }
 
+/// Compares names, because a plan that is read from a stored report has only user lines.
 pub(super) fn kills_program(plan: &Plan) -> bool {
-    plan.has_command("run") && plan.has_command("kill")
+plan.lines.iter().any(PlanLine::is_run) && plan.actions().any(|action| action.command() == "kill")
 }
 
 /// The search that a report is about.
@@ -186,15 +188,10 @@ impl SearchReport {
             last,
             findings,
             schedules,
-            schedules_of_shards: Vec::new(),
             found,
-            found_later: Vec::new(),
             states: coverage.states(),
             coverage,
-            tried: None,
-            undecided: None,
-            gaps: Vec::new(),
-            digest: Digest::default(),
+            ..Self::default()
         }
         .with_digest()
     }
@@ -212,7 +209,8 @@ impl SearchReport {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
-            _ => (verdict == Verdict::Undecided).then_some(UndecidedSearch::Gaps),
+            _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
+_ => None,
         };
         let tried = if self.found.len() < self.findings { Some(tally) } else { None };
         Self { tried, undecided, gaps, ..self }
@@ -228,11 +226,6 @@ impl SearchReport {
         }
     }
 
-    /// Returns the digest of the result.
-    #[must_use]
-    pub fn digest(&self) -> Digest {
-        self.digest
-    }
 
     /// Returns how many seeds were to be tried.
     #[must_use]
@@ -246,7 +239,7 @@ impl SearchReport {
         let shards = Shard::first_of(counts.len()).into_iter().flat_map(Shard::all);
         shards.zip(counts).filter_map(|(shard, tried)| {
             let all = SeedRange { shard, ..self.range() }.count();
-            (*tried < all).then(|| format!("shard {shard} ran only {tried} of {all} schedules"))
+            if *tried < all { Some(format!("shard {shard} ran only {tried} of {all} schedules")) } else { None }
         })
     }
 
@@ -289,10 +282,6 @@ impl SearchReport {
     }
 }
 
-/// The reason why results cannot be joined, and how to correct that.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct MergeError(String);
 
 /// How many missing shards a message names at most.
 const NAMED: usize = 10;
@@ -312,16 +301,16 @@ fn missing_shards(search: &str, shards: &[Shard]) -> String {
 }
 
 /// Parses a result, and checks its digest. `file` is the name of the file in messages.
-fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), MergeError> {
+fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), String> {
     #[derive(Deserialize)]
     struct Version {
         version: Option<u64>,
     }
-    let refuse = |why: &str| Err(MergeError(format!("{file} {why}")));
+    let refuse = |why: &str| Err(format!("{file} {why}"));
     let unreadable = |reason: &dyn Display| {
-        MergeError(format!(
+        format!(
             "{file} is not a report from `master explore --format json`: {reason}; rerun its shard, or remove the file"
-        ))
+        )
     };
     if text.trim().is_empty() {
         return refuse("is empty: its shard is still running or was killed; wait for it, or rerun it");
@@ -351,7 +340,7 @@ fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), MergeError> {
 ///
 /// # Errors
 /// If a file is no result of a shard, or belongs to another search, or if a shard is missing or occurs twice.
-pub fn merge(files: &[(String, String)]) -> Result<SearchReport, MergeError> {
+pub fn merge(files: &[(String, String)]) -> Result<SearchReport, String> {
     let mut shards = BTreeMap::<Shard, (&str, SearchReport)>::new();
     for (file, text) in files {
         let (shard, report) = read(file, text)?;
@@ -359,45 +348,45 @@ pub fn merge(files: &[(String, String)]) -> Result<SearchReport, MergeError> {
             check_same_search(file, &report, other, first)?;
         }
         if let Some((other, _)) = shards.insert(shard, (file, report)) {
-            return Err(MergeError(format!("{file} and {other} are both shard {shard}; remove one of them")));
+            return Err(format!("{file} and {other} are both shard {shard}; remove one of them"));
         }
     }
     let Some((any, (_, first))) = shards.first_key_value() else {
         let hint = "save the output of `master explore --shard 1/N --format json` in a .json file";
-        return Err(MergeError(format!("no shard reports found; {hint}")));
+        return Err(format!("no shard reports found; {hint}"));
     };
     let missing: Vec<_> = any.all().filter(|shard| !shards.contains_key(shard)).collect();
     if !missing.is_empty() {
-        return Err(MergeError(missing_shards(&first.search, &missing)));
+        return Err(missing_shards(&first.search, &missing));
     }
     Ok(joined(&shards.into_values().map(|(_, report)| report).collect::<Vec<_>>()))
 }
 
-fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &SearchReport) -> Result<(), MergeError> {
+fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &SearchReport) -> Result<(), String> {
     if one.search != first.search {
-        return Err(MergeError(format!(
+        return Err(format!(
             "{file} and {other} are from different searches; use one directory per search\n  {file}: {}\n  {other}: {}",
             one.search, first.search
-        )));
+        ));
     }
     if one.release != first.release {
-        return Err(MergeError(format!(
+        return Err(format!(
             "{file} is from master {}, but {other} is from master {}, which generates different schedules from the \
              same seeds; run all shards with the same release",
             one.release, first.release
-        )));
+        ));
     }
     if one.script_digest != first.script_digest {
-        return Err(MergeError(format!(
+        return Err(format!(
             "{file} and {other} are from different versions of the script; run all shards with the same script and \
              release"
-        )));
+        ));
     }
     let (shard, other_shard) = (one.range().shard, first.range().shard);
     if shard.count() != other_shard.count() {
-        return Err(MergeError(format!(
+        return Err(format!(
             "{file} is shard {shard}, but {other} is shard {other_shard}; the number of shards must be the same"
-        )));
+        ));
     }
     Ok(())
 }
@@ -450,9 +439,9 @@ mod tests {
     /// schedules.
     fn report(shard: Shard, findings: usize, failing: &[u64], ends_after: u64) -> SearchReport {
         let seeds = SeedRange { first: 1, last: 40, shard };
-        let coverage = std::sync::Mutex::new(Coverage::default());
+        let mut coverage = Coverage::default();
         let tried = std::sync::atomic::AtomicU64::new(0);
-        let (found, schedules) = search(&Search {
+        let options = Search {
             seeds,
             // With several threads the last schedule may have begun before the time is over.
             jobs: if ends_after == u64::MAX { 3 } else { 1 },
@@ -464,20 +453,19 @@ mod tests {
                     ScheduleOutcome {
                         failure: failing.contains(&seed).then(|| flaw.into()),
                         states,
-
                         ..ScheduleOutcome::default()
                     }
                 })
             },
-            tried: &|one| {
-                tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-                coverage.lock().unwrap().add(one.seed, &one.outcome.states);
-            },
             keep: &|found| ReportedSchedule::new(found.into(), None),
             is_over: &|| tried.load(std::sync::atomic::Ordering::Relaxed) >= ends_after,
-        });
+};
+let (found, schedules) = search(&options, &mut |seed, outcome| {
+tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+coverage.add(seed, &outcome.states);
+});
         let part = SearchedPart { search: "explore".to_owned(), script_digest: None, seeds, findings };
-        SearchReport::new("1".to_owned(), part, schedules, found, coverage.into_inner().unwrap())
+        SearchReport::new("1".to_owned(), part, schedules, found, coverage)
             .with_tally(Tally::default())
     }
 
@@ -523,7 +511,7 @@ mod tests {
     #[test]
     fn what_cannot_be_joined_says_what_would_be_right() {
         let one = |shard: &str| report(shard.parse().unwrap(), 1, &[], u64::MAX);
-        let refused = |files: &[(String, String)]| merge(files).unwrap_err().to_string();
+        let refused = |files: &[(String, String)]| merge(files).unwrap_err();
         let [first, second] = ["1/3", "2/3"].map(one);
         let other = SearchReport { search: "explore --plant x".to_owned(), ..second.clone() }.with_digest();
         let later = SearchReport { release: "2".to_owned(), ..second.clone() }.with_digest();

@@ -50,23 +50,18 @@ pub fn summary_of(failure: &str) -> String {
 pub fn save_new(directory: &Path, name: &Path, text: &str) -> Result<PathBuf, SystemError> {
     let (stem, extension) =
         (name.file_stem().unwrap_or_default().display(), name.extension().unwrap_or_default().display());
-    let path_of = |number: u32| match number {
-        1 => directory.join(name),
-        _ => directory.join(format!("{stem}-{number}.{extension}")),
-    };
     fs::create_dir_all(directory).map_err(SystemError::while_trying(|| format!("create {}", directory.display())))?;
     for number in 1.. {
-        let path = path_of(number);
+        let path = directory.join(if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}").into() });
         let created = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
         match created {
             Ok(()) => return Ok(path),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                // An earlier search may have saved the same script.
-                if fs::read(&path).is_ok_and(|there| there == text.as_bytes()) {
-                    return Ok(path);
-                }
-            }
-            Err(error) => return Err(SystemError::while_trying(|| format!("write {}", path.display()))(error)),
+Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
+return Err(SystemError { attempt: format!("write {}", path.display()), source });
+}
+// An earlier search may have saved the same script.
+Err(_) if fs::read(&path).is_ok_and(|there| there == text.as_bytes()) => return Ok(path),
+Err(_) => {}
         }
     }
     unreachable!("there are more numbers than files")

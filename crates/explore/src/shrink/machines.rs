@@ -6,7 +6,7 @@ use splitbrain_core::base::Span;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 
-use crate::action::{Action, CheckAction, SetupAction};
+use crate::action::{Action};
 use crate::plan::{Plan, PlanLine};
 use crate::run::{ServersUnderTest, run_schedule};
 use crate::shrink::shrinker::{Shrinker, spliced};
@@ -32,9 +32,9 @@ impl Counterexample {
     pub fn shrunk(self, run: &Rerun<'_>) -> Self {
         // A check that ended the run early may have nothing to judge with correct servers.
         let mut lines: Vec<_> = self.plan.actions().cloned().collect();
-        let available = Action::Check(CheckAction::Verify(ScheduleCheck::Available));
+        let available = Action::Verify(ScheduleCheck::Available);
         if let Some(last) = lines.last_mut().filter(|last| last.is_verify() && **last != available) {
-            *last = Action::VERIFY_ALL;
+            *last = Action::VerifyAll;
         }
         let Some(failure) = run(&plan_of(None, &lines)) else { return self };
         let found = Self { failure, ..self };
@@ -69,7 +69,7 @@ impl Counterexample {
 }
 
 fn plan_of(seed: Option<u64>, lines: &[Action]) -> Plan {
-    let seed = seed.map(|seed| Action::Setup(SetupAction::Seed(seed)));
+    let seed = seed.map(Action::Seed);
     seed.iter().chain(lines).cloned().map(PlanLine::fault).collect()
 }
 
@@ -79,7 +79,7 @@ fn shrink_across_seeds(
     budget: usize,
     fails_with: &dyn Fn(u64, &[Action]) -> bool,
 ) -> (Option<u64>, Vec<Action>) {
-    let named = if let Action::Setup(SetupAction::Seed(seed)) = lines[0] { Some(seed) } else { None };
+    let named = if let Action::Seed(seed) = lines[0] { Some(seed) } else { None };
     lines.drain(..usize::from(named.is_some()));
     let first_seed = named.unwrap_or(SEEDS[0]);
     let shrink = |items, budget, fails: &dyn Fn(&[Action]) -> bool| {
@@ -88,8 +88,9 @@ fn shrink_across_seeds(
             Shrinker::drop_lines,
             Shrinker::join_waits,
             Shrinker::simplify_lines,
-            Shrinker::drop_commands,
-            Shrinker::drop_beginning,
+            |it| _ = it.take_first_failing(without_commands(&it.items, it.kept)),
+            // The beginning of a script often does no more than make a certain server lead.
+|it| _ = it.take_first_failing(without_beginning(&it.items)),
             Shrinker::drop_pairs,
             Shrinker::wait_instead,
         ]);
@@ -98,19 +99,15 @@ fn shrink_across_seeds(
     };
     let mut shortest = shrink(lines, budget, &|lines| fails_with(first_seed, lines));
     let fails_with_every_seed = |lines: &[Action]| SEEDS.iter().all(|seed| fails_with(*seed, lines));
-    let certain = |lines: &[Action]| {
-        std::iter::once(lines.to_vec())
-            .chain(with_leader(lines))
-            .take(budget)
-            .find(|lines| fails_with_every_seed(lines))
-    };
     // Some lines only shift the random timeouts. Another seed may make those lines unnecessary.
     let first_failing_seed =
         |lines: &[Action]| named.into_iter().chain(SEEDS[0]..).take(OTHER_SEEDS).find(|seed| fails_with(*seed, lines));
     if shortest.len() > SHORT_ENOUGH {
         shortest = shrink(shortest, budget / OTHER_SEEDS, &|lines| first_failing_seed(lines).is_some());
     }
-    match certain(&shortest) {
+let candidates = std::iter::once(shortest.clone()).chain(with_leader(&shortest));
+let certain = candidates.take(budget).find(|lines| fails_with_every_seed(lines));
+match certain {
         Some(certain) => (None, shrink(certain, budget, &fails_with_every_seed)),
         None => (Some(first_failing_seed(&shortest).unwrap_or(first_seed)), shortest),
     }
@@ -125,14 +122,7 @@ impl Shrinker<'_, Action> {
         }
     }
 
-    fn drop_commands(&mut self) {
-        self.take_first_failing(without_commands(&self.items, self.kept));
-    }
 
-    /// The beginning of a script often does no more than make a certain server lead.
-    fn drop_beginning(&mut self) {
-        self.take_first_failing(without_beginning(&self.items));
-    }
 
     /// Removes two lines at once, such as a fault and the command that heals it.
     fn drop_pairs(&mut self) {
@@ -157,55 +147,60 @@ impl Shrinker<'_, Action> {
 
     /// Returns the lines, if enough attempts are left for each pair of them.
     fn lines_if_few(&self) -> Option<Vec<Action>> {
-        (self.items.len().pow(2) <= self.budget).then(|| self.items.clone())
+        if self.items.len().pow(2) <= self.budget { Some(self.items.clone()) } else { None }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+use super::*;
+use crate::action::LinkAction::{Cut, Mend};
+use crate::action::ServerAction::{Kill, Pause};
+use crate::action::tests::{between, on, wait_ms};
+use crate::action::{ClusterSetup, total_wait};
     use crate::run::failure::{FailureCause, RunFailure};
 
-    fn shrunk(script: &str, fails: impl Fn(&str) -> bool) -> String {
+    fn shrunk(actions: &[Action], fails: impl Fn(&Plan) -> bool) -> String {
         let failure = RunFailure::new(FailureCause::Check, "all", String::new());
-        let found = Counterexample::new(1, plan_of(None, &Action::parse_script(script)), failure.clone());
-        found.shrunk(&|plan| fails(&plan.to_string()).then(|| failure.clone())).plan.to_string()
+        let found = Counterexample::new(1, plan_of(None, actions), failure.clone());
+        found.shrunk(&|plan| fails(plan).then(|| failure.clone())).plan.to_string()
     }
 
-    fn has(script: &str, line: &str) -> bool {
-        script.lines().any(|other| other == line)
+    fn has(plan: &Plan, line: &str) -> bool {
+plan.actions().any(|action| action.to_string() == line)
     }
 
     /// Of sixty commands two are needed, and 7 ms between them.
     #[test]
     fn what_is_not_needed_goes() {
-        let script: String = (1..=60).map(|number| format!("pause s{number}\nwait 1ms\n")).collect();
-        let fails = |script: &str| {
-            let between = script.split_once("pause s3\n").and_then(|(_, rest)| rest.split_once("pause s40\n"));
-            let between = between.map_or_else(Vec::new, |(lines, _)| Action::parse_script(lines));
-            let waited: u64 = between.iter().filter_map(Action::wait_time).map(|time| time.0).sum();
-            waited >= 7_000 && has(script, "verify all")
-        };
-        let shortest = shrunk(&format!("cluster servers=2 reads=index\n{script}verify durable\n"), fails);
+        let mut actions = vec![Action::Cluster(ClusterSetup { servers: 2, reads_by_index: true, ..Default::default() })];
+actions.extend((1..=60).flat_map(|server| [on(Pause, server), wait_ms(1)]));
+actions.push(Action::Verify(ScheduleCheck::Durable));
+let fails = |plan: &Plan| {
+let between = plan.actions().skip_while(|it| **it != on(Pause, 3)).take_while(|it| **it != on(Pause, 40));
+total_wait(between) >= Some(Span::milliseconds(7)) && has(plan, "pause s40") && has(plan, "verify all")
+};
+let shortest = shrunk(&actions, fails);
         assert_eq!(shortest, "cluster servers=1\npause s3\nwait 7ms\npause s40\nverify all\n");
     }
 
     #[test]
     fn a_fault_goes_together_with_the_command_that_heals_it() {
-        let fails = |script: &str| has(script, "cut s1 s2") == has(script, "mend s1 s2") && has(script, "kill s3");
-        assert_eq!(shrunk("nodes 3\ncut s1 s2\nkill s3\nmend s1 s2\n", fails), "nodes 3\nkill s3\n");
+        let fails = |plan: &Plan| has(plan, "cut s1 s2") == has(plan, "mend s1 s2") && has(plan, "kill s3");
+        let actions = [Action::Nodes(3), between(Cut, 1, 2), on(Kill, 3), between(Mend, 1, 2)];
+assert_eq!(shrunk(&actions, fails), "nodes 3\nkill s3\n");
     }
 
     #[test]
     fn the_failure_is_that_of_the_shorter_script_even_after_the_deadline() {
         let left = std::cell::Cell::new(3);
-        let lines = |plan: &Plan| plan.actions().filter(|action| action.command() != "seed").count();
+        let lines = |plan: &Plan| plan.actions().filter(|action| !matches!(action, Action::Seed(_))).count();
         let failure = |plan: &Plan| RunFailure::new(FailureCause::Check, "all", lines(plan).to_string());
         let run = |plan: &Plan| {
             left.set(left.get() - 1);
             (left.get() >= 0).then(|| failure(plan))
         };
-        let plan = plan_of(None, &Action::parse_script(&format!("nodes 3\n{}verify all\n", "kill n0\n".repeat(7))));
+        let plan = plan_of(None, &[vec![Action::Nodes(3)], vec![on(Kill, 1); 7], vec![Action::VerifyAll]].concat());
         let found = Counterexample::new(1, plan.clone(), failure(&plan)).shrunk(&run);
         assert_eq!(found.failure, failure(&found.plan));
         assert!(lines(&found.plan) < 9, "{}", found.plan);
@@ -214,14 +209,14 @@ mod tests {
     /// With the first seed s2 leads without a nomination.
     #[test]
     fn a_script_needs_no_luck_unless_it_has_nothing_else() {
-        let script = "cluster servers=3\nkill s1\n";
+        let actions = [Action::Cluster(ClusterSetup { servers: 3, ..Default::default() }), on(Kill, 1)];
         let fails = |leader: &'static str| {
-            move |script: &str| {
-                let is_lucky = !script.starts_with("seed ");
-                script.contains("servers=3") && has(script, "kill s1") && (is_lucky || has(script, leader))
+            move |plan: &Plan| {
+                let is_lucky = !matches!(plan.lines[0].action, Action::Seed(_));
+                has(plan, "cluster servers=3") && has(plan, "kill s1") && (is_lucky || has(plan, leader))
             }
         };
-        assert_eq!(shrunk(script, fails("nominate s2")), "cluster servers=3\nnominate s2\nkill s1\n");
-        assert_eq!(shrunk(script, fails("nominate s9")), format!("seed 1\n{script}"));
+        assert_eq!(shrunk(&actions, fails("nominate s2")), "cluster servers=3\nnominate s2\nkill s1\n");
+        assert_eq!(shrunk(&actions, fails("nominate s9")), "seed 1\ncluster servers=3\nkill s1\n");
     }
 }

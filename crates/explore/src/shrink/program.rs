@@ -3,7 +3,7 @@
 use splitbrain_core::base::Span;
 use splitbrain_core::fault::{DiskFault, StallCommand};
 
-use crate::action::{Action, SelectedServers, ServerAction, SetupAction, WorkloadSetup, total_wait};
+use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wait};
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::nemesis::table::POWER;
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
@@ -93,7 +93,7 @@ impl Counterexample {
         if schedule.kinds.contains(&POWER) && !faults.values().flatten().any(uses_disks) {
             let first = faults.entry(unfilled.first_slot().position).or_default();
             let index = if unfilled.has_periods() { 0 } else { first.len() };
-            first.insert(index, ServerAction::Disk(SelectedServers::All, DiskFault::Heal).into());
+            first.insert(index, ServerAction::Disk(SelectedNodes::All, DiskFault::Heal).into());
         }
         let plan = if unfilled.has_periods() {
             shrink_periods(&unfilled, &faults, budget, &attempts)
@@ -107,6 +107,10 @@ impl Counterexample {
     }
 }
 
+fn is_restart(action: &Action) -> bool {
+matches!(action, Action::Server(ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_)))
+}
+
 fn uses_disks(action: &Action) -> bool {
     use ServerAction::{CancelCrash, Crash, CrashAt, Disk};
     matches!(action, Action::Server(Crash(_) | CrashAt(..) | CancelCrash(_) | Disk(..)))
@@ -114,7 +118,7 @@ fn uses_disks(action: &Action) -> bool {
 
 /// Returns whether an action starts the servers or the workload for a user who has no script.
 fn is_generated_load(action: &Action) -> bool {
-    matches!(action, Action::Setup(SetupAction::Cluster(_) | SetupAction::Nodes(_) | SetupAction::Workload(_)))
+    matches!(action, Action::Cluster(_) | Action::Nodes(_) | Action::Workload(_))
 }
 
 /// Shrinks the generated load, followed by the faults of a window whose duration may change.
@@ -132,23 +136,23 @@ fn fill_window(unfilled: &Plan, lines: &[Action], has_packets: bool) -> Plan {
     let (mut plan, slot, mut faults) = (unfilled.clone(), unfilled.first_slot(), Vec::new());
     for action in lines {
         match (action, faults.last_mut()) {
-            (Action::Setup(load), _) => plan.replace_setup(load),
+            _ if is_generated_load(action) => plan.replace_setup(action),
             (Action::Wait(more), Some(Action::Wait(time))) => *time = *time + *more,
             _ => faults.push(action.clone()),
         }
     }
     if let Some(workload) = plan.generated_workload().cloned() {
         // A program that uses TCP gets a second for each start.
-        let restarts = if has_packets { faults.iter().filter(|fault| fault.command() == "restart").count() } else { 0 };
+        let restarts = if has_packets { faults.iter().filter(|fault| is_restart(fault)).count() } else { 0 };
         let fault_time = total_wait(&faults).unwrap_or_default() + Span::seconds(restarts as u64);
         let time = Span((fault_time.min(slot.time) + RECOVERY_TIME).0.next_multiple_of(Span::seconds(1).0));
-        plan.replace_setup(&SetupAction::Workload(WorkloadSetup { time, ..workload }));
+        plan.replace_setup(&Action::Workload(WorkloadSetup { time, ..workload }));
     }
     plan.with_faults(&[(slot.position, faults)].into())
 }
 
 /// A fault in a period. It keeps its time when earlier ones are removed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq)]
 struct TimedFault {
     /// The position of its slot.
     slot: usize,
@@ -227,15 +231,17 @@ fn with_waits(timed: &[TimedFault]) -> SlotFaults {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+use super::*;
+use crate::action::LinkAction::{Cut, Mend};
+use crate::action::tests::{between, on, wait_ms};
     use crate::action::script_of;
     use crate::nemesis::table::FaultKinds;
     use crate::run::failure::FailureCause;
     use crate::run::live::parse_schedule;
 
-    fn completed(schedule: &ProgramSchedule, faults: &str) -> String {
+    fn completed(schedule: &ProgramSchedule, faults: &[Action]) -> String {
         let slot = schedule.plan.first_slot().position;
-        let plan = schedule.plan.with_faults(&[(slot, Action::parse_script(faults))].into());
+        let plan = schedule.plan.with_faults(&[(slot, faults.to_vec())].into());
         let found = Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", String::new()));
         script_of(&found.completed(schedule).plan.faults()[&slot])
     }
@@ -243,16 +249,17 @@ mod tests {
     #[test]
     fn a_schedule_without_a_crash_keeps_its_simulated_disks() {
         let schedule = ProgramSchedule::of_program("run \"store\"", 1, "echo", FaultKinds::of(&[&POWER])).unwrap();
-        assert_eq!(completed(&schedule, "kill n0\n"), "kill n0\ndisk all heal\n");
-        assert_eq!(completed(&schedule, "crash n0\n"), "crash n0\n");
+        assert_eq!(completed(&schedule, &[on(ServerAction::Kill, 1)]), "kill s1\ndisk all heal\n");
+        assert_eq!(completed(&schedule, &[on(ServerAction::Crash, 1)]), "crash s1\n");
     }
 
     #[test]
     fn faults_keep_their_times_even_beyond_the_end_of_a_period() {
         let script = parse_schedule("cluster servers=2\nnemesis for 2s\n", None).unwrap();
         let schedule = ProgramSchedule::of_script(&script, FaultKinds::default()).unwrap();
-        for faults in ["cut s1 s2\nwait 5ms\nmend s1 s2\nwait 1995ms\n", "wait 2s\ncut s1 s2\nwait 1100ms\n"] {
-            assert_eq!(completed(&schedule, faults), faults);
+        let within = [between(Cut, 1, 2), wait_ms(5), between(Mend, 1, 2), wait_ms(1_995)];
+for faults in [&within[..], &[wait_ms(2_000), between(Cut, 1, 2), wait_ms(1_100)]] {
+assert_eq!(completed(&schedule, faults), script_of(faults));
         }
     }
 }

@@ -59,14 +59,12 @@ impl Counterexample {
 fn repeat(run: &WallRun<'_>, plan: &Plan, kind: &str, runs: usize) -> (FailureCount, Option<RunFailure>) {
     let mut outcomes = Vec::new();
     while outcomes.len() < runs {
-        let now = AT_ONCE.min(runs - outcomes.len());
-        let ended: Vec<_> = std::thread::scope(|scope| {
-            let begun: Vec<_> = (0..now).map(|_| scope.spawn(|| run(plan))).collect();
-            begun.into_iter().filter_map(|run| run.join().expect("a run does not panic")).collect()
-        });
-        let is_interrupted = ended.len() < now;
-        outcomes.extend(ended);
-        if is_interrupted {
+        let batch = outcomes.len()..runs.min(outcomes.len() + AT_ONCE);
+std::thread::scope(|scope| {
+let begun: Vec<_> = batch.clone().map(|_| scope.spawn(|| run(plan))).collect();
+outcomes.extend(begun.into_iter().filter_map(|run| run.join().expect("a run does not panic")));
+});
+if outcomes.len() < batch.end {
             break;
         }
     }
@@ -80,7 +78,9 @@ fn repeat(run: &WallRun<'_>, plan: &Plan, kind: &str, runs: usize) -> (FailureCo
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use super::*;
+use super::*;
+use crate::action::LinkAction::{Cut, Loss, Mend};
+use crate::action::tests::{between, wait_ms};
     use crate::action::Action;
     use crate::nemesis::table::FaultKinds;
     use crate::run::failure::FailureCause;
@@ -89,9 +89,9 @@ mod tests {
         ProgramSchedule::of_program("run \"store\"", 3, "echo", FaultKinds::default()).unwrap()
     }
 
-    fn found(faults: &str) -> Counterexample {
+    fn found(faults: &[Action]) -> Counterexample {
         let plan = schedule().plan;
-        let plan = plan.with_faults(&[(plan.first_slot().position, Action::parse_script(faults))].into());
+        let plan = plan.with_faults(&[(plan.first_slot().position, faults.to_vec())].into());
         Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", "first".to_owned()))
     }
 
@@ -99,27 +99,29 @@ mod tests {
     #[test]
     fn it_counts_how_often_the_shortest_script_fails() {
         let begun = AtomicUsize::new(0);
+let faults = [wait_ms(10), between(Cut, 1, 2), Loss { percent: 5 }.into(), between(Mend, 1, 2)];
+let has = |plan: &Plan, command: &str| plan.actions().any(|action| action.command() == command);
         let run = |plan: &Plan| {
             let is_third = begun.fetch_add(1, Ordering::Relaxed).is_multiple_of(3);
             let failure = RunFailure::new(FailureCause::Check, "stale", "again".to_owned());
-            Some((is_third && plan.has_command("cut")).then_some(failure))
+            Some((is_third && has(plan, "cut")).then_some(failure))
         };
-        let (shorter, count) = found("wait 10ms\ncut n0 n1\nloss * * 5%\nmend n0 n1\n").repeated(&schedule(), &run);
-        assert!(shorter.plan.has_command("cut") && !shorter.plan.has_command("loss"), "{}", shorter.plan);
+        let (shorter, count) = found(&faults).repeated(&schedule(), &run);
+        assert!(has(&shorter.plan, "cut") && !has(&shorter.plan, "loss"), "{}", shorter.plan);
         assert!((3..=4).contains(&count.failed) && count.runs == 10, "{count}");
         assert_eq!(shorter.failure.text, "again");
     }
 
     #[test]
     fn a_script_that_never_fails_again_stays_as_it_was() {
-        let found = found("wait 10s\ncut n0 n1\n");
+        let found = found(&[wait_ms(10_000), between(Cut, 1, 2)]);
         let (same, count) = found.repeated(&schedule(), &|_| Some(None));
         assert_eq!((same.plan.to_string(), count.to_string().as_str()), (found.plan.to_string(), "1 of 10 runs"));
     }
 
     #[test]
     fn runs_that_had_to_end_early_do_not_count() {
-        let (_, count) = found("cut n0 n1\n").repeated(&schedule(), &|_| None);
+        let (_, count) = found(&[between(Cut, 1, 2)]).repeated(&schedule(), &|_| None);
         assert_eq!(count, FailureCount { failed: 1, runs: 1 });
     }
 }

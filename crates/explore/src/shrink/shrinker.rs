@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use splitbrain_core::base::log_target::SEARCH;
+
 use crate::action::{Action, total_wait};
 use crate::shrink::simplification::simpler_actions;
 
@@ -35,6 +37,7 @@ impl<T: Clone + PartialEq> Shrinker<'_, T> {
         }
         self.budget -= 1;
         let fails = (self.fails)(&candidate);
+log::debug!(target: SEARCH, "shrink to {} lines, fails: {fails}, budget: {}", candidate.len(), self.budget);
         if fails {
             self.items = candidate;
         }

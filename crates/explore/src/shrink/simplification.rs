@@ -9,10 +9,7 @@ use std::collections::BTreeSet;
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::DiskFault;
 
-use crate::action::{
-    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
-    SelectedMessages, SelectedNodes, SelectedServers, ServerAction, SetupAction, WorkloadSetup,
-};
+use crate::action::{Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, ServerAction, WorkloadSetup};
 
 /// The numbers that are tried in place of greater ones, the simplest first.
 const SIMPLE_NUMBERS: [u32; 4] = [1, 2, 3, 10];
@@ -29,26 +26,23 @@ pub fn simpler_actions(action: &Action) -> Vec<Vec<Action>> {
         actions.into_iter().map(|action| vec![action.into()]).collect()
     }
     match action {
-        Action::Setup(SetupAction::Cluster(cluster)) => {
-            each_alone(simpler_clusters(*cluster).map(SetupAction::Cluster))
+        Action::Cluster(cluster) => {
+            each_alone(simpler_clusters(*cluster).map(Action::Cluster))
         }
-        Action::Setup(SetupAction::Workload(workload)) => {
-            each_alone(simpler_workloads(workload).map(SetupAction::Workload))
+        Action::Workload(workload) => {
+            each_alone(simpler_workloads(workload).map(Action::Workload))
         }
         Action::Wait(time) => each_alone(shorter(*time).map(Action::Wait)),
-        Action::Client(action) => each_alone(simpler_client_actions(*action)),
+        Action::Operation(operation) => each_alone(simpler_operations(*operation).into_iter().map(Action::Operation)),
         Action::Link(action) => each_alone(simpler_link_actions(action)),
         Action::Server(action) => each_alone(simpler_server_actions(action)),
         // `verify all` also heals faults and lets time pass. A script that needs no more than that should say so.
-        Action::Check(CheckAction::VerifyAll) => vec![vec![
+        Action::VerifyAll => vec![vec![
             Action::RESET_NETWORK,
-            ServerAction::Restart(SelectedServers::All).into(),
+            ServerAction::Restart(SelectedNodes::All).into(),
             Action::Wait(Span::seconds(1)),
         ]],
-        Action::Setup(SetupAction::Seed(_) | SetupAction::Nodes(_) | SetupAction::Stall(_))
-        | Action::Setup(SetupAction::BeginPeriod | SetupAction::EndPeriod)
-        | Action::Check(CheckAction::Verify(_) | CheckAction::Stabilize)
-        | Action::User(_) => Vec::new(),
+        _ => Vec::new(),
     }
 }
 
@@ -70,26 +64,15 @@ fn simpler_workloads(workload: &WorkloadSetup) -> impl Iterator<Item = WorkloadS
 }
 
 /// Proposes an operation that is awaited, and a `put` in place of a `cas`.
-fn simpler_client_actions(action: ClientAction) -> Vec<ClientAction> {
-    let as_put = |operation: KeyOperation| match operation.request {
-        KeyRequest::Cas { to, .. } => Some(KeyOperation { request: KeyRequest::Put(to), ..operation }),
-        KeyRequest::Get | KeyRequest::Put(_) => None,
-    };
-    match action {
-        ClientAction::Call(operation) => Vec::from_iter(as_put(operation).map(ClientAction::Call)),
-        ClientAction::Async { number, operation } => {
-            let put = as_put(operation).map(|operation| ClientAction::Async { number, operation });
-            [ClientAction::Call(operation)].into_iter().chain(put).collect()
-        }
-        ClientAction::Join { .. } | ClientAction::Connect { .. } => Vec::new(),
-    }
+fn simpler_operations(operation: KeyOperation) -> Vec<KeyOperation> {
+let mut simpler = Vec::new();
+if operation.async_id.is_some() { simpler.push(KeyOperation { async_id: None, ..operation }); }
+if let KeyRequest::Cas { to, .. } = operation.request { simpler.push(KeyOperation { request: KeyRequest::Put(to), ..operation }); }
+simpler
 }
 
 fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
-    use LinkAction::{
-        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset, ResetConnections,
-    };
+    use LinkAction::*;
     match action {
         Cut(links) => fewer_links(links).map(Cut).collect(),
         Mend(links) => fewer_links(links).map(Mend).collect(),
@@ -116,17 +99,15 @@ fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
 }
 
 fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
-    use ServerAction::{
-        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
-    };
+    use ServerAction::*;
     match action {
-        Crash(servers) => fewer_servers(servers).map(Crash).collect(),
-        CancelCrash(servers) => fewer_servers(servers).map(CancelCrash).collect(),
-        Kill(servers) => fewer_servers(servers).map(Kill).collect(),
-        Restart(servers) => fewer_servers(servers).map(Restart).collect(),
-        RestartWithoutWait(servers) => fewer_servers(servers).map(RestartWithoutWait).collect(),
-        Pause(servers) => fewer_servers(servers).map(Pause).collect(),
-        Resume(servers) => fewer_servers(servers).map(Resume).collect(),
+        Crash(servers) => fewer_nodes(servers).map(Crash).collect(),
+        CancelCrash(servers) => fewer_nodes(servers).map(CancelCrash).collect(),
+        Kill(servers) => fewer_nodes(servers).map(Kill).collect(),
+        Restart(servers) => fewer_nodes(servers).map(Restart).collect(),
+        RestartWithoutWait(servers) => fewer_nodes(servers).map(RestartWithoutWait).collect(),
+        Pause(servers) => fewer_nodes(servers).map(Pause).collect(),
+        Resume(servers) => fewer_nodes(servers).map(Resume).collect(),
         CrashAt(server, trigger) => {
             let mut simpler = vec![Crash((*server).into())];
             if let CrashTrigger::Sends { kind, to, is_before: true } = trigger {
@@ -135,17 +116,8 @@ fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
             }
             simpler
         }
-        Disk(servers, fault) => match fault {
-            DiskFault::Slow { by } => shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect(),
-            DiskFault::Lie
-            | DiskFault::Torn
-            | DiskFault::Flip { .. }
-            | DiskFault::Fail(_)
-            | DiskFault::Full
-            | DiskFault::Wipe
-            | DiskFault::Heal => Vec::new(),
-        },
-        Nominate(_) | Clock(..) => Vec::new(),
+        Disk(servers, DiskFault::Slow { by }) => shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect(),
+Disk(..) | Nominate(_) | Clock(..) => Vec::new(),
     }
 }
 
@@ -167,31 +139,24 @@ fn fewer_messages(messages: &SelectedMessages) -> impl Iterator<Item = SelectedM
 }
 
 fn fewer_links(links: &SelectedLinks) -> impl Iterator<Item = SelectedLinks> {
-    let fewer = |end: &SelectedNodes| match end {
-        SelectedNodes::Any => Vec::new(),
-        SelectedNodes::Only(nodes) => without_each(nodes).map(SelectedNodes::Only).collect(),
-    };
-    let senders = fewer(&links.from).into_iter().map(|from| SelectedLinks { from, ..links.clone() });
-    senders.chain(fewer(&links.to).into_iter().map(|to| SelectedLinks { to, ..links.clone() }))
-}
-
-fn fewer_servers(servers: &SelectedServers) -> impl Iterator<Item = SelectedServers> {
-    let listed: &[NodeName] = match servers {
-        SelectedServers::All => &[],
-        SelectedServers::Only(servers) => servers,
-    };
-    without_each(listed).map(SelectedServers::Only)
+let senders = fewer_nodes(&links.from).map(|from| SelectedLinks { from, ..links.clone() });
+senders.chain(fewer_nodes(&links.to).map(|to| SelectedLinks { to, ..links.clone() }))
 }
 
 /// Returns the lists that lack one node each. A single node stays.
-fn without_each(nodes: &[NodeName]) -> impl Iterator<Item = Vec<NodeName>> {
-    let removable = if nodes.len() > 1 { nodes.len() } else { 0 };
-    (0..removable).map(|index| [&nodes[..index], &nodes[index + 1..]].concat())
+fn fewer_nodes(selected: &SelectedNodes) -> impl Iterator<Item = SelectedNodes> {
+let nodes: &[NodeName] = match selected {
+SelectedNodes::Only(nodes) if nodes.len() > 1 => nodes,
+_ => &[],
+};
+(0..nodes.len()).map(|index| [&nodes[..index], &nodes[index + 1..]].concat().into())
 }
+
+
 
 /// Returns the actions that make each server the leader. There are none if the first action starts no cluster.
 fn nominations(actions: &[Action]) -> Vec<[Action; 2]> {
-    let Some(Action::Setup(SetupAction::Cluster(cluster))) = actions.first() else { return Vec::new() };
+    let Some(Action::Cluster(cluster)) = actions.first() else { return Vec::new() };
     (1..=cluster.servers).map(|server| [ServerAction::Nominate(NodeName::server(server)).into(), SHORT_WAIT]).collect()
 }
 
@@ -217,25 +182,11 @@ pub fn without_commands(actions: &[Action], kept: usize) -> Vec<Vec<Action>> {
     without(&times_delivery).into_iter().chain(without_one).filter(|shorter| shorter.len() < actions.len()).collect()
 }
 
+
 /// Returns whether an action decides when messages arrive.
 fn times_delivery(action: &Action) -> bool {
-    use LinkAction::{
-        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset, ResetConnections,
-    };
-    let Action::Link(action) = action else { return false };
-    match action {
-        Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_) => true,
-        Cut(_)
-        | Mend(_)
-        | Drop(_)
-        | DropNext(_)
-        | Loss { .. }
-        | Duplicate { .. }
-        | DuplicateNext { .. }
-        | ResetConnections(_)
-        | Reset => false,
-    }
+use LinkAction::*;
+matches!(action, Action::Link(Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_)))
 }
 
 /// Returns schedules of one fault each for a program, made of the last faults of a longer one. Many bugs need no more,
@@ -247,35 +198,23 @@ pub fn single_faults(actions: &[Action]) -> Vec<Vec<Action>> {
             faults.push(action);
         }
     }
-    let alone = |fault: &Action| {
-        let is_instant = matches!(fault, Action::Server(ServerAction::Kill(_) | ServerAction::Crash(_)));
-        let duration = (!is_instant).then_some(Action::Wait(Span::seconds(2)));
-        [Action::Wait(Span::seconds(1)), fault.clone()].into_iter().chain(duration).collect::<Vec<_>>()
-    };
+let [before, after] = [1, 2].map(|seconds| Action::Wait(Span::seconds(seconds)));
+let alone = |fault: &Action| match fault {
+Action::Server(ServerAction::Kill(_) | ServerAction::Crash(_)) => vec![before.clone(), fault.clone()],
+_ => vec![before.clone(), fault.clone(), after.clone()],
+};
     faults.into_iter().map(alone).filter(|single| single.len() < actions.len()).collect()
 }
 
 /// Returns whether the command of an action can inject a fault. Its values are ignored, so `loss * * 0%` counts. The
 /// disk faults of programs matter only together with a crash.
 fn may_be_fault(action: &Action) -> bool {
-    use LinkAction::{
-        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset, ResetConnections,
-    };
-    use ServerAction::{
-        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
-    };
+    use LinkAction::*;
+    use ServerAction::*;
     match action {
-        Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_) | ResetConnections(_))
-        | Action::Link(Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Delay { .. })
-        | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..)) => true,
-        Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset)
-        | Action::Server(CancelCrash(_) | Restart(_) | RestartWithoutWait(_) | Resume(_) | Disk(..))
-        | Action::Setup(_)
-        | Action::Wait(_)
-        | Action::Client(_)
-        | Action::Check(_)
-        | Action::User(_) => false,
+Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset) => false,
+Action::Server(CancelCrash(_) | Restart(_) | RestartWithoutWait(_) | Resume(_) | Disk(..)) => false,
+_ => matches!(action, Action::Link(_) | Action::Server(_)),
     }
 }
 
@@ -292,15 +231,8 @@ pub fn with_leader(actions: &[Action]) -> impl Iterator<Item = Vec<Action>> {
 pub fn renumbered(actions: &[Action]) -> Vec<Action> {
     let (mut actions, mut operations, mut values) = (actions.to_vec(), Vec::new(), Vec::new());
     for action in &mut actions {
-        let Action::Client(action) = action else { continue };
-        let operation = match action {
-            ClientAction::Call(operation) => operation,
-            ClientAction::Async { number, operation } => {
-                renumber(number, &mut operations);
-                operation
-            }
-            ClientAction::Join { .. } | ClientAction::Connect { .. } => continue,
-        };
+        let Action::Operation(operation) = action else { continue };
+if let Some(id) = &mut operation.async_id { renumber(id, &mut operations); }
         match &mut operation.request {
             KeyRequest::Get => {}
             KeyRequest::Put(value) => renumber(value, &mut values),
@@ -326,29 +258,38 @@ fn renumber(number: &mut u64, seen: &mut Vec<u64>) {
 mod tests {
     use super::*;
     use crate::action::script_of;
+use crate::action::tests::{servers, wait_ms};
 
-    fn simpler(line: &str) -> Vec<String> {
-        simpler_actions(&Action::parse(line)).concat().iter().map(ToString::to_string).collect()
-    }
+fn simpler(action: impl Into<Action>) -> Vec<String> {
+simpler_actions(&action.into()).concat().iter().map(ToString::to_string).collect()
+}
 
-    #[test]
-    fn options_numbers_and_nodes_are_taken_away() {
-        assert_eq!(simpler("cluster servers=2 prevote=off"), ["cluster servers=1 prevote=off", "cluster servers=2"]);
-        assert_eq!(simpler("cut s1 -> s2,s3"), ["cut s1 -> s3", "cut s1 -> s2"]);
-        assert_eq!(simpler("wait 4ms"), ["wait 1ms", "wait 2ms"]);
-        assert_eq!(simpler("duplicate * * 30% after 2ms"), ["duplicate * * 30%", "duplicate * * 30% after 1ms"]);
-        assert_eq!(simpler("crash s1 when sends a to * before"), ["crash s1", "crash s1 when sends a to *"]);
-        assert_eq!(simpler("async o2 = cas c1 x v1 v2"), ["cas c1 x v1 v2", "async o2 = put c1 x v2"]);
-        assert_eq!(simpler("workload lin-kv rate=1 time=16s"), [""; 0], "the time follows the faults");
-    }
+fn operation(async_id: Option<u64>, request: KeyRequest) -> Action {
+Action::Operation(KeyOperation { client: NodeName::client(1), key: 'x', request, async_id })
+}
 
-    #[test]
-    fn operations_and_values_are_numbered_from_one() {
-        let actions =
-            Action::parse_script("async o7 = put c1 x v7\ncas c2 x v7 v12\nasync o13 = get c1 x\ndrop v9 * *\n");
-        assert_eq!(
-            script_of(&renumbered(&actions)),
-            "async o1 = put c1 x v1\ncas c2 x v1 v2\nasync o2 = get c1 x\ndrop v9 * *\n"
-        );
+#[test]
+fn options_numbers_and_nodes_are_taken_away() {
+let cluster = ClusterSetup { servers: 2, lacks_prevotes: true, ..Default::default() };
+assert_eq!(simpler(Action::Cluster(cluster)), ["cluster servers=1 prevote=off", "cluster servers=2"]);
+let links = SelectedLinks::one_way(servers(&[1]), servers(&[2, 3]));
+assert_eq!(simpler(LinkAction::Cut(links)), ["cut s1 -> s3", "cut s1 -> s2"]);
+assert_eq!(simpler(wait_ms(4)), ["wait 1ms", "wait 2ms"]);
+let duplicate = LinkAction::Duplicate { percent: 30, lag: Some(Span::milliseconds(2)) };
+assert_eq!(simpler(duplicate), ["duplicate * * 30%", "duplicate * * 30% after 1ms"]);
+let sends = CrashTrigger::Sends { kind: "a".into(), to: SelectedNodes::All, is_before: true };
+let crash = ServerAction::CrashAt(NodeName::server(1), sends);
+assert_eq!(simpler(crash), ["crash s1", "crash s1 when sends a to *"]);
+let cas = operation(Some(2), KeyRequest::Cas { from: 1, to: 2 });
+assert_eq!(simpler(cas), ["cas c1 x v1 v2", "async o2 = put c1 x v2"]);
+let workload = WorkloadSetup { name: "lin-kv".to_owned(), rate: 1, time: Span::seconds(16), clients: None };
+assert_eq!(simpler(Action::Workload(workload)), [""; 0], "the time follows the faults");
+}
+
+#[test]
+fn operations_and_values_are_numbered_from_one() {
+let cas = operation(None, KeyRequest::Cas { from: 7, to: 12 });
+let actions = [operation(Some(7), KeyRequest::Put(7)), cas, operation(Some(13), KeyRequest::Get)];
+assert_eq!(script_of(&renumbered(&actions)), "async o1 = put c1 x v1\ncas c1 x v1 v2\nasync o2 = get c1 x\n");
     }
 }
