@@ -228,8 +228,8 @@ impl Cluster {
             runner: &|_| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
             keep: &|found| found,
             is_over: &|| false,
-};
-let (found, schedules) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
+        };
+        let (found, schedules) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
         if found.is_empty() {
             self.check_gaps(&tally, schedules)?;
         }

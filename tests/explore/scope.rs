@@ -6,8 +6,6 @@ use std::hash::{DefaultHasher, Hasher as _};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
-use splitbrain_sim::experiment::{Command, TABLE};
-use splitbrain_script::LineParser;
 use splitbrain::{Cluster, Scope, ScopeEnd, ScopeOutcome};
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Message, Outputs, Setup, Violation};
@@ -25,7 +23,9 @@ use splitbrain_protocols::multi_paxos::{self, PaxosServer};
 use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_script::LineParser;
 use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{Command, TABLE};
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
@@ -76,7 +76,7 @@ fn state_of(run: &LiveRun) -> String {
 
 /// One run of a search without any reduction, and without the code of the search under test.
 struct BruteRun<'r> {
-parser: LineParser<Arc<dyn Command>>,
+    parser: LineParser<Arc<dyn Command>>,
     run: &'r mut LiveRun,
     protocol: &'static Protocol,
     /// The operations and faults that are left.
@@ -110,7 +110,7 @@ fn brute_force(protocol: &'static Protocol, scope: Scope) -> (BTreeSet<String>, 
         let mut driver = |run: &mut LiveRun| {
             let (choices, loss) = (&mut choices, loss.clone());
             let parser = LineParser::new(&TABLE);
-BruteRun { run, parser, protocol, left: scope, begun: 0, clients: 0, choices, depth: 0, loss }.go(&mut ends)
+            BruteRun { run, parser, protocol, left: scope, begun: 0, clients: 0, choices, depth: 0, loss }.go(&mut ends)
         };
         let watch = |_: &FirstFailure| Some(Box::new(loss.clone()) as Box<dyn Observer>);
         let (script, flaw) = drive_schedule(&mut driver, protocol, &Interruption::default(), &watch);
@@ -123,13 +123,13 @@ BruteRun { run, parser, protocol, left: scope, begun: 0, clients: 0, choices, de
 }
 
 impl BruteRun<'_> {
-fn execute(&mut self, lines: &str) -> Result<(), RunEnd> {
-for line in lines.lines() {
-let statement = self.parser.parse_line(1, line).expect("a valid line").expect("a command");
-self.run.perform_line(statement.into())?;
-}
-Ok(())
-}
+    fn execute(&mut self, lines: &str) -> Result<(), RunEnd> {
+        for line in lines.lines() {
+            let statement = self.parser.parse_line(1, line).expect("a valid line").expect("a command");
+            self.run.perform_line(statement.into())?;
+        }
+        Ok(())
+    }
 
     fn has_consensus(&self) -> bool {
         self.protocol.consistency == Consistency::Consensus

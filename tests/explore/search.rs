@@ -182,15 +182,15 @@ fn nothing_is_found_in_right_servers_though_much_is_tried() {
     let last = SEEDS;
     for protocol in PROTOCOLS {
         let mut tally = Tally::default();
-let options = Search {
+        let options = Search {
             seeds: SeedRange::all(1, last),
             jobs: 2,
             findings: 1,
             runner: &|_| Box::new(|seed| draw(protocol, seed)),
             keep: &FailingSchedule::from,
             is_over: &|| false,
-};
-let (found, _) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
+        };
+        let (found, _) = search(&options, &mut |_, outcome| tally.add(&outcome.tally));
         assert!(found.is_empty(), "under {}: {}", protocol.name, found[0]);
         let mut frequent = tally.messages.values().filter(|counts| counts.sent > 1_000).peekable();
         assert!(frequent.peek().is_some(), "{tally}");

@@ -17,5 +17,5 @@ mod script;
 mod sweep;
 
 pub use report::{CrashReport, PointGroup};
-pub use script::{CrashScript};
+pub use script::CrashScript;
 pub use sweep::{CrashSweep, MOST_SEEDS, SweepProgress};

@@ -40,9 +40,9 @@ pub(super) fn test_point(
         runs.insert(0, torn);
     }
     let has_names_and_data = unsynced.iter().any(is_data) && !unsynced.iter().all(is_data);
-for kept in [KeptChanges::Names, KeptChanges::All] {
-let all_have_losses = runs.iter().all(|one| one.lost.as_ref().is_some_and(|lost| !lost.is_empty()));
-let is_new = if kept == KeptChanges::Names { has_names_and_data } else { all_have_losses };
+    for kept in [KeptChanges::Names, KeptChanges::All] {
+        let all_have_losses = runs.iter().all(|one| one.lost.as_ref().is_some_and(|lost| !lost.is_empty()));
+        let is_new = if kept == KeptChanges::Names { has_names_and_data } else { all_have_losses };
         if is_new && runs.iter().all(|one| one.run.failure.is_none()) {
             let Some(next) = test(CrashOutcome::Keeps(kept))? else { return Ok(None) };
             runs.push(next);

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use splitbrain_explore::SearchError;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::program_disk::DiskCall;
+use splitbrain_explore::SearchError;
 
 use crate::runner::ObservedRun;
 use crate::script::{CrashRewrite, CrashScript};

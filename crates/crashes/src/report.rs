@@ -119,12 +119,11 @@ pub(super) struct PointResults {
     pub tested: u64,
     pub failed: u64,
     undecided: u64,
-/// The numbers of the points of each group, by seed.
-numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
-first_points: BTreeMap<GroupKey, FirstPoint>,
+    /// The numbers of the points of each group, by seed.
+    numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
+    first_points: BTreeMap<GroupKey, FirstPoint>,
     gaps: BTreeSet<Gap>,
 }
-
 
 impl PointResults {
     /// Adds gaps of the whole sweep.
@@ -152,10 +151,10 @@ impl PointResults {
         let (seed, server, number) = (plan.seed, plan.rewrite.server, point.number);
         let before = point.call.as_ref().map(|call| without_numbers(&call.to_string()));
         let key = GroupKey { server, before, kind, line, is_undecided };
-self.numbers.entry(key.clone()).or_default().entry(seed).or_default().insert(number);
-if self.first_points.get(&key).is_none_or(|first| (seed, number) < (first.seed, first.number)) {
-let (call, lost, script) = (point.call.clone(), lost.clone(), edited.to_string());
-self.first_points.insert(key, FirstPoint { seed, number, call, lost, text, script, outcome: *outcome });
+        self.numbers.entry(key.clone()).or_default().entry(seed).or_default().insert(number);
+        if self.first_points.get(&key).is_none_or(|first| (seed, number) < (first.seed, first.number)) {
+            let (call, lost, script) = (point.call.clone(), lost.clone(), edited.to_string());
+            self.first_points.insert(key, FirstPoint { seed, number, call, lost, text, script, outcome: *outcome });
         }
     }
 }
@@ -182,12 +181,12 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
 impl CrashReport {
     pub(super) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> Self {
         let PointResults { tested, failed, undecided, numbers, first_points, gaps } = results;
-let mut groups = Vec::new();
-for (key, first) in first_points {
-let count = numbers[&key].values().map(|numbers| numbers.len() as u64).sum();
-let calls = numbers[&key].iter().map(|(&seed, numbers)| SeedCalls { seed, ranges: ranges(numbers) });
-groups.push(PointGroup { calls: calls.collect(), key, count, first, saved: None });
-}
+        let mut groups = Vec::new();
+        for (key, first) in first_points {
+            let count = numbers[&key].values().map(|numbers| numbers.len() as u64).sum();
+            let calls = numbers[&key].iter().map(|(&seed, numbers)| SeedCalls { seed, ranges: ranges(numbers) });
+            groups.push(PointGroup { calls: calls.collect(), key, count, first, saved: None });
+        }
         groups.sort_by_key(|group| (group.first.seed, group.first.number));
         let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, .. }| CountedSeed {
             seed: *seed,
@@ -202,7 +201,7 @@ groups.push(PointGroup { calls: calls.collect(), key, count, first, saved: None 
             tested,
             failed,
             undecided,
-vacuous: why_vacuous(plans, shard, points),
+            vacuous: why_vacuous(plans, shard, points),
             gaps: gaps.into_iter().collect(),
             seeds: seeds.collect(),
             groups,
@@ -251,7 +250,6 @@ fn why_vacuous(plans: &[SeedPlan], shard: Shard, points: u64) -> Option<String> 
 }
 
 impl PointGroup {
-
     /// Returns a part of a file name that tells the group from the others of its script.
     #[must_use]
     pub fn file_word(&self) -> String {
@@ -268,8 +266,12 @@ impl PointGroup {
 
 impl Display for CrashReport {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        for group in &self.groups { writeln!(formatter, "{group}")?; }
-if let Some(reason) = &self.vacuous { writeln!(formatter, "undecided: {reason}")?; }
+        for group in &self.groups {
+            writeln!(formatter, "{group}")?;
+        }
+        if let Some(reason) = &self.vacuous {
+            writeln!(formatter, "undecided: {reason}")?;
+        }
         let Self { points, tested, failed, undecided, .. } = self;
         let of_all = if tested < points { format!(" of {points}") } else { String::new() };
         let seeds = if self.seeds.len() > 1 { format!(", seeds: {}", self.seeds.len()) } else { String::new() };
@@ -282,9 +284,11 @@ impl Display for PointGroup {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         let Self { key, count, calls, first, saved } = self;
         let verdict = if key.is_undecided { "undecided" } else { "failed" };
-let points = counted(*count, "crash point");
-writeln!(formatter, "{verdict}: {points} of {} {}", key.server, moment(key.before.as_ref()))?;
-for calls in calls.iter().take(LISTED_SEEDS) { writeln!(formatter, "  {calls}")?; }
+        let points = counted(*count, "crash point");
+        writeln!(formatter, "{verdict}: {points} of {} {}", key.server, moment(key.before.as_ref()))?;
+        for calls in calls.iter().take(LISTED_SEEDS) {
+            writeln!(formatter, "  {calls}")?;
+        }
         if calls.len() > LISTED_SEEDS {
             writeln!(formatter, "  and {}", counted((calls.len() - LISTED_SEEDS) as u64, "more seed"))?;
         }
@@ -301,7 +305,9 @@ impl Display for SeedCalls {
             |(first, last): &(u64, u64)| if first == last { first.to_string() } else { format!("{first}..{last}") };
         let mut parts: Vec<_> = self.ranges.iter().take(LISTED_RANGES).map(range).collect();
         let rest: u64 = self.ranges.iter().skip(LISTED_RANGES).map(|(first, last)| last - first + 1).sum();
-        if rest > 0 { parts.push(format!("and {rest} more")); }
+        if rest > 0 {
+            parts.push(format!("and {rest} more"));
+        }
         let noun = if matches!(self.ranges[..], [(first, last)] if first == last) { "call" } else { "calls" };
         write!(formatter, "seed {}, {noun} {}", self.seed, parts.join(", "))
     }

@@ -14,11 +14,9 @@ use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
 use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError, silent_options};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_sim::experiment::{
-    OnFinding, Script, ScriptOutcome, run_script,
-};
+use splitbrain_sim::experiment::{OnFinding, Script, ScriptOutcome, run_script};
 
-use crate::script::{CrashScript};
+use crate::script::CrashScript;
 
 /// How many of the last lines of a failed command's output its failure quotes.
 const QUOTED_LINES: usize = 5;
@@ -159,11 +157,11 @@ impl CrashRecorder {
         match event {
             ScriptEvent::Command { line, text } => {
                 let next = run.unreached.front().and_then(|index| self.plan.lines[*index].statement());
-self.current = None;
-if next.is_some_and(|next| next.place.line == *line && next.canonical() == *text) {
-let calls = run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
-self.current = run.unreached.pop_front().map(|index| (index, calls));
-}
+                self.current = None;
+                if next.is_some_and(|next| next.place.line == *line && next.canonical() == *text) {
+                    let calls = run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
+                    self.current = run.unreached.pop_front().map(|index| (index, calls));
+                }
             }
             ScriptEvent::Settled => {
                 self.current = None;

@@ -8,7 +8,6 @@ use splitbrain_sim::experiment::{
     Script, ScriptedFault, Statement, check, joined_nodes, own_program, parse_checked, seed_of,
 };
 
-
 /// A script with a plain `crash` line, a restart and a check.
 #[derive(Debug)]
 pub struct CrashScript {
@@ -142,7 +141,7 @@ impl CrashScript {
             .map_err(|errors| SearchError::Invalid(format!("the `crash` line cannot be rewritten:\n{errors}")))?;
         for (statement, line) in script.statements.iter_mut().zip(&plan.lines).skip(1) {
             let number = line.statement().map_or(self.line_number(replaced), |original| original.place.line);
-statement.change_places(&|place| SourceSpan { line: number, ..place });
+            statement.change_places(&|place| SourceSpan { line: number, ..place });
         }
         Ok(script)
     }

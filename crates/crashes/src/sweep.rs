@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use splitbrain_explore::SearchError;
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
+use splitbrain_explore::SearchError;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Processes;
@@ -18,7 +18,7 @@ use crate::outcomes::test_point;
 use crate::plan::SeedPlan;
 use crate::report::{CrashReport, PointResults};
 use crate::runner::PointRunner;
-use crate::script::{CrashScript};
+use crate::script::CrashScript;
 
 /// The most seeds of a sweep.
 pub const MOST_SEEDS: u64 = 100_000;

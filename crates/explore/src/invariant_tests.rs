@@ -170,7 +170,9 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
     fn sync(&mut self, index: usize) -> Result<(), InvariantViolation> {
         self.servers[index].has_unsynced_past = false;
         if let Some(DelayedState::Synced(states)) = self.servers[index].delayed.pop_front() {
-            for state in &states { self.checker.sync(index, state)?; }
+            for state in &states {
+                self.checker.sync(index, state)?;
+            }
         }
         self.show(index)
     }
@@ -304,7 +306,7 @@ impl AnyMachine for BatchingServer {
 
 /// Returns an observer that checks the invariants in a run of this cluster.
 fn checker<S: ProtocolUnderTest>(
-cluster: ClusterSetup,
+    cluster: ClusterSetup,
     found: &FirstFailure,
     counts: &Rc<RefCell<RunCounts>>,
 ) -> Option<Box<dyn Observer>> {

@@ -43,7 +43,7 @@ pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, Scope
 pub use search::{Search, SeedRange, search};
 #[cfg(feature = "processes")]
 pub use search::{
-    campaign::{Campaign, SearchError, CampaignEvent, SearchSubject},
+    campaign::{Campaign, CampaignEvent, SearchError, SearchSubject},
     processes::is_same_on_processes,
     report::{ReportedSchedule, SearchReport, SearchedPart, merge},
     saving::{file_name, save_new, summary_of},

@@ -126,35 +126,40 @@ pub struct SearchSwitches {
 }
 
 impl SearchSwitches {
-const ALL_FAULTS: Self = Self { faults: [true; ScheduleFault::ALL.len()], checks: [None; ScheduleCheck::ALL.len()] };
+    const ALL_FAULTS: Self =
+        Self { faults: [true; ScheduleFault::ALL.len()], checks: [None; ScheduleCheck::ALL.len()] };
 
     /// Returns the switches for the included protocols, which survive everything.
     #[must_use]
     pub fn whole() -> Self {
         // Bugs that are planted in the network need no operation to show, so `messages` alone may decide a schedule.
-Self::ALL_FAULTS.with_checks(&[ScheduleCheck::Available, ScheduleCheck::Messages], true)
+        Self::ALL_FAULTS.with_checks(&[ScheduleCheck::Available, ScheduleCheck::Messages], true)
     }
 
     /// Returns the switches that textbook protocols survive.
     #[must_use]
     pub fn usual() -> Self {
-let switches = Self::ALL_FAULTS.with_faults(&[ScheduleFault::WipedDisks], false);
-switches.with_checks(&[ScheduleCheck::Available], false)
-}
+        let switches = Self::ALL_FAULTS.with_faults(&[ScheduleFault::WipedDisks], false);
+        switches.with_checks(&[ScheduleCheck::Available], false)
+    }
 
-/// Switches kinds of faults on or off.
-#[must_use]
-pub fn with_faults(mut self, faults: &[ScheduleFault], is_on: bool) -> Self {
-for fault in faults { self.faults[*fault as usize] = is_on; }
-self
-}
+    /// Switches kinds of faults on or off.
+    #[must_use]
+    pub fn with_faults(mut self, faults: &[ScheduleFault], is_on: bool) -> Self {
+        for fault in faults {
+            self.faults[*fault as usize] = is_on;
+        }
+        self
+    }
 
-/// Switches checks on or off.
-#[must_use]
-pub fn with_checks(mut self, checks: &[ScheduleCheck], is_on: bool) -> Self {
-for check in checks { self.checks[*check as usize] = Some(is_on); }
-self
-}
+    /// Switches checks on or off.
+    #[must_use]
+    pub fn with_checks(mut self, checks: &[ScheduleCheck], is_on: bool) -> Self {
+        for check in checks {
+            self.checks[*check as usize] = Some(is_on);
+        }
+        self
+    }
 
     /// Returns whether schedules may have faults of this kind.
     #[must_use]

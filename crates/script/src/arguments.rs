@@ -22,7 +22,7 @@ mod numbers;
 mod texts;
 
 pub use choices::{Choice, Choices, List};
-pub use conditions::{MessagePattern, OutputSide, SendingPoint, WhenCondition};
+pub use conditions::{MessagePattern, SendingPoint, WhenCondition};
 pub use expectation::{Claim, ClaimSense, Expectation, WantedOutput};
 pub use kind::{Arguments, ParameterKind, ReadValue, parameter};
 pub use links::{AllMessages, BothWays, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
@@ -35,6 +35,7 @@ pub use nodes::{
 pub use numbers::{
     Actions, CalendarDate, CallNumber, Count, Decimal, Duration, Factor, Jump, Number, Percent, Port, Rate, Seed,
 };
+pub(super) use phrases::expected_one_of;
 pub use reader::ArgumentReader;
 pub(super) use reader::ParsedLine;
 pub use texts::{CommandLine, Datum, Name, Object, OutsideServices, Text, Variables};

@@ -28,7 +28,7 @@ pub struct CommandInfo {
     /// Whether the run fails if the command does not succeed, though it is no check.
     pub must_succeed: bool,
     /// The forms in which the command can be typed at consoles: `s1: printStore` is `printStore s1`. Several forms for
-    /// one kind of node differ in what they do at a console by hand.
+    /// one kind of node differ in what they do at a standalone console.
     pub consoles: &'static [ConsoleForm],
     /// What the command does, in one sentence.
     pub summary: &'static str,
@@ -152,18 +152,18 @@ impl Nested {
 ///
 /// In a script, the text after `s1:` is a line at the console of server 1. There, commands have the names that the
 /// courses use, some of them two words, and the node itself is not typed again. Keys and values are Python literals. A
-/// server or client by hand, which is a process in a terminal of its own, has the same console without `s1:`.
+/// standalone server or client, which is a process in a terminal of its own, has the same console without `s1:`.
 #[derive(Clone, Copy, Debug)]
 pub struct ConsoleForm {
     /// The kind of node that has this console.
     pub of: NodeKind,
-    /// The names of the command at this console: at least one, each with one word or two. Help by hand shows the first.
+    /// The names of the command at this console: at least one, of one or two words. Standalone help shows the first.
     pub names: &'static [&'static str],
     /// The arguments that are typed after the name.
     pub shape: ConsoleShape,
     /// An example of a line, in a cluster of three servers and a client.
     pub example: &'static str,
-    /// What the command does at a console by hand, in one sentence.
+    /// What the command does at a standalone console, in one sentence.
     pub summary: &'static str,
 }
 
@@ -194,7 +194,7 @@ impl CommandInfo {
 }
 
 impl ConsoleForm {
-    /// Returns the example as it is typed by hand, without the node of the console.
+    /// Returns the example as it is typed at a standalone console, without the node of the console.
     #[must_use]
     pub fn example_by_hand(self) -> &'static str {
         self.example.split_once(": ").map_or(self.example, |(_, line)| line)

@@ -9,7 +9,6 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 use splitbrain_core::store::Operation;
 
 use crate::command::CommandInfo;
-use crate::diagnostic::Diagnostic;
 use crate::parameter::Parameter;
 use crate::parser::LineParser;
 use crate::reference::Role;
@@ -47,21 +46,13 @@ const ANY_WORD: [&str; 2] = ["zq0zq", "'zq0zq'"];
 /// The marks after which a command begins within a line.
 const BEFORE_COMMANDS: [&str; 3] = [": ", " = ", "! "];
 
-/// A line up to the cursor, with the function that checks it.
-pub(super) struct LineToComplete<'l, P> {
-    pub(super) line: &'l str,
-    /// The kind of the console's node, if the line is typed at a console by hand.
-    pub(super) console: Option<NodeKind>,
-    /// Returns the mistakes of a line.
-    pub(super) mistakes: P,
-}
-
-impl<P: Fn(&str) -> Vec<Diagnostic>> LineToComplete<'_, P> {
-    /// Completes the line. `keys` are the keys that operations used.
-    pub(super) fn complete<A>(&self, parser: &LineParser<A>, keys: &UsedKeys) -> LineCompletion {
-        let (begin, console) = self.command_begin();
-        let names = names(parser.table, console);
-        let typed = &self.line[begin..];
+impl<A: Clone> LineParser<A> {
+    /// Completes the last word of a line that is being typed. `keys` are the keys that operations used.
+    #[must_use]
+    pub fn complete(&self, line: &str, keys: &UsedKeys) -> LineCompletion {
+        let (begin, console) = self.command_begin(line);
+        let names = names(self.table, console);
+        let typed = &line[begin..];
         // While the name of the command is incomplete, only names are offered.
         let begun = names.iter().filter(|(name, _)| name.starts_with(typed));
         let begun: BTreeSet<_> = begun.map(|(name, _)| (*name).to_owned()).collect();
@@ -75,47 +66,46 @@ impl<P: Fn(&str) -> Vec<Diagnostic>> LineToComplete<'_, P> {
         else {
             return LineCompletion::default();
         };
-        let start = self.line.rfind([' ', '\t', ',', '(']).map_or(0, |at| at + 1);
-        let last = &self.line[start..];
-        let words_before =
-            self.line[begin + name.len()..start].split([' ', '\t', ',', '(']).filter(|word| !word.is_empty());
+        let start = line.rfind([' ', '\t', ',', '(']).map_or(0, |at| at + 1);
+        let (before, last) = line.split_at(start);
+        let words_before = line[begin + name.len()..start].split([' ', '\t', ',', '(']).filter(|word| !word.is_empty());
         let index = words_before.count() + usize::from(console.is_some());
         // Any word is accepted for a key or value, so that nodes and roles would be wrong suggestions.
-        let offered: BTreeSet<String> = if ANY_WORD.iter().any(|any| self.takes(start, any)) {
+        let offered: BTreeSet<String> = if ANY_WORD.iter().any(|any| self.takes(before, any)) {
             let is_key = command.parameters.get(index).is_some_and(|parameter| parameter.name == "key");
-            let keys = keys.0.iter().filter(|_| is_key);
             // At a console a text needs no quotes, and any other key is a literal.
             let is_bare = |key: &str, literal: &str| console.is_none() || literal[1..].starts_with(key);
             let typed_bare = !last.starts_with(['\'', '"']);
-            keys.map(|(key, literal)| if typed_bare && is_bare(key, literal) { key } else { literal })
-                .cloned()
-                .collect()
+            let keys =
+                keys.0.iter().map(|(key, literal)| if typed_bare && is_bare(key, literal) { key } else { literal });
+            if is_key { keys.cloned().collect() } else { BTreeSet::new() }
         } else {
-            let nodes = parser.joined().map(|node| parser.known.nodes.text(node));
+            let nodes = self.known.nodes.iter().map(|node| self.known.nodes.text(node));
             let roles = Role::EVERY.iter().map(|role| role.word().to_owned());
             let all = nodes.filter(|node| node.starts_with(last)).take(NODES_OFFERED).chain(roles);
             let all = all.chain(command.parameters.iter().flat_map(words_of));
-            // `key=` has no value yet, which would be a mistake.
-            all.filter(|word| word.starts_with(last) && (word.ends_with('=') || self.takes(start, word))).collect()
+            // `key=` has no value yet, which would be an error.
+            all.filter(|word| word.starts_with(last) && (word.ends_with('=') || self.takes(before, word))).collect()
         };
         LineCompletion { start, words: offered.into_iter().filter(|word| word.starts_with(last)).collect() }
     }
 
     /// Returns the byte at which the last command of the line begins, and the kind of the console's node, if it is
     /// typed at one.
-    fn command_begin(&self) -> (usize, Option<NodeKind>) {
-        let behind = |mark: &&str| self.line.rfind(*mark).map(|at| at + mark.len());
+    fn command_begin(&self, line: &str) -> (usize, Option<NodeKind>) {
+        let behind = |mark: &&str| line.rfind(*mark).map(|at| at + mark.len());
         let begin = BEFORE_COMMANDS.iter().filter_map(behind).max().unwrap_or(0);
-        let node = self.line[..begin].trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
-        let blanks = self.line[begin..].len() - self.line[begin..].trim_start().len();
-        (begin + blanks, self.console.or(node.map(|node| node.kind)))
+        let node = line[..begin].trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
+        let spaces = line[begin..].len() - line[begin..].trim_start().len();
+        (begin + spaces, self.console.or(node).map(|node| node.kind))
     }
 
-    /// Returns whether the parser finds no mistake up to the end of `word`, if it is at the byte `start`. Later
-    /// mistakes only say that the line is incomplete.
-    fn takes(&self, start: usize, word: &str) -> bool {
-        let line = format!("{}{word}", &self.line[..start]);
-        (self.mistakes)(&line).iter().all(|mistake| mistake.place.start >= line.len())
+    /// Returns whether the parser finds no error up to the end of `word`, if it follows `before`. Later
+    /// errors only say that the line is incomplete.
+    fn takes(&self, before: &str, word: &str) -> bool {
+        let line = format!("{before}{word}");
+        let errors = self.clone().parse_line(1, &line).err().unwrap_or_default();
+        errors.iter().all(|error| error.place.start >= line.len())
     }
 }
 

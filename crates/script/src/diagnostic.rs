@@ -1,9 +1,9 @@
-//! Diagnostics: the mistakes of a script, each with its place and a correction, drawn as compilers do.
+//! Diagnostics: the errors of a script, each with its place and a correction, drawn as compilers do.
 //!
-//! At most [`limits::MISTAKES_SHOWN`] mistakes are kept and shown, in the order of the script. Further ones are only
-//! counted, which takes no other work. The text does not depend on the terminal.
+//! At most [`limits::MISTAKES_SHOWN`] errors are kept and shown, in the order of the script. Further ones are only
+//! counted, without the search for a suggestion. The text does not depend on the terminal.
 //!
-//! Deliberately missing: colours, and failures that are not mistakes of a script.
+//! Deliberately missing: colours, and failures that are not errors of a script.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -18,23 +18,23 @@ use crate::names::SoughtId;
 use crate::reference::SourceSpan;
 use crate::source::{LinesBeforeTyping, Source};
 
-/// A mistake in a script.
+/// An error in a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// The mistake in one sentence.
+    /// The error in one sentence.
     pub message: String,
-    /// The place of the mistake.
+    /// The place of the error.
     pub place: SourceSpan,
     /// The text beside the caret; may be empty.
     pub label: String,
     /// The correction.
     pub help: Option<String>,
-    /// Another place that explains the mistake, with the explanation.
+    /// Another place that explains the error, with the explanation.
     pub also: Option<(SourceSpan, String)>,
 }
 
 impl Diagnostic {
-    /// Returns a mistake without label, help and other place.
+    /// Returns an error without label, help and other place.
     #[must_use]
     pub fn new(message: impl Into<String>, place: SourceSpan) -> Self {
         Self { message: message.into(), place, label: String::new(), help: None, also: None }
@@ -73,9 +73,9 @@ impl Diagnostic {
     /// Appends the name and column of the first invisible character or look-alike in the line, if there is one.
     #[must_use]
     pub(super) fn name_disguised(self, line: &str) -> Self {
-        let Some((at, letter)) = first_disguised(line) else { return self };
+        let Some((at, c)) = first_disguised(line) else { return self };
         let column = line[..at].chars().count() + 1;
-        self.more_help(&format!("column {column} of the line contains {}", name_of_disguised(letter)))
+        self.more_help(&format!("column {column} of the line contains {}", name_of_disguised(c)))
     }
 
     /// Adds another place with an explanation.
@@ -85,18 +85,18 @@ impl Diagnostic {
         self
     }
 
-    /// Returns the lines that are shown with the mistake.
+    /// Returns the lines that are shown with the error.
     fn lines(&self) -> impl Iterator<Item = usize> {
         std::iter::once(self.place.line).chain(self.also.iter().map(|(place, _)| place.line))
     }
 }
 
-/// All mistakes of a script, with the lines that are shown. There is at least one mistake.
+/// All errors of a script, with the lines that are shown. There is at least one error.
 #[derive(Clone, Debug)]
 pub struct DiagnosticReport {
     source_name: String,
     shown: Vec<Diagnostic>,
-    /// The number of mistakes, shown or not.
+    /// The number of errors, shown or not.
     pub(super) count: usize,
     /// The text of the lines that are shown, by their numbers.
     lines: BTreeMap<usize, String>,
@@ -105,78 +105,77 @@ pub struct DiagnosticReport {
 }
 
 impl DiagnosticReport {
-    /// Returns the report of these mistakes in a source.
+    /// Returns the report of these errors in a source.
     #[must_use]
-    pub fn gather(source: &Source, mistakes: Vec<Diagnostic>) -> Self {
+    pub fn gather(source: &Source, errors: Vec<Diagnostic>) -> Self {
         let mut diagnostics = Diagnostics::default();
-        for mistake in mistakes {
-            diagnostics.add(|| mistake);
+        for error in errors {
+            diagnostics.add(|| error);
         }
         diagnostics.into_report(source)
     }
 
-    /// Returns the report of the mistakes in one line that was typed alone.
+    /// Returns the report of the errors in one line that was typed alone.
     #[must_use]
-    pub fn of_line(source_name: &str, (number, text): (usize, &str), mistakes: Vec<Diagnostic>) -> Self {
-        let mut gathered = Self::gather(&Source::empty(source_name), mistakes);
+    pub fn of_line(source_name: &str, number: usize, text: &str, errors: Vec<Diagnostic>) -> Self {
+        let mut gathered = Self::gather(&Source::empty(source_name), errors);
         gathered.lines.insert(number, text.to_owned());
         gathered
     }
 
-    /// Returns the mistakes that are shown, in the order of the script.
+    /// Returns the errors that are shown, in the order of the script.
     #[must_use]
     pub fn shown(&self) -> &[Diagnostic] {
         &self.shown
     }
 
-    /// Returns the lines with mistakes. `None` if some mistakes are not shown, so that their lines are unknown.
-    pub(super) fn mistaken_lines(&self) -> Option<BTreeSet<usize>> {
-        (self.count == self.shown.len()).then(|| self.shown.iter().map(|mistake| mistake.place.line).collect())
+    /// Returns the lines with errors. `None` if some errors are not shown, so that their lines are unknown.
+    pub(super) fn lines_with_errors(&self) -> Option<BTreeSet<usize>> {
+        (self.count == self.shown.len()).then(|| self.shown.iter().map(|error| error.place.line).collect())
     }
 
-    /// Converts the mistakes of a changed source to those of the original `source`, given the original text of the
-    /// changed lines. The help of a mistake names a look-alike or invisible character in its line.
+    /// Converts the errors of a changed source to those of the original `source`, given the original text of the
+    /// changed lines. The help of an error names a look-alike or invisible character in its line.
     pub(super) fn before_typing(mut self, source: &Source, before: &LinesBeforeTyping<'_>) -> Self {
         self.lines = source.lines_of(&self.lines.keys().copied().collect());
-        for mistake in &mut self.shown {
-            mistake.place = before.place(mistake.place);
-            for (also, _) in mistake.also.iter_mut() {
+        for error in &mut self.shown {
+            error.place = before.place(error.place);
+            if let Some((also, _)) = &mut error.also {
                 *also = before.place(*also);
             }
-            if let Some(line) = self.lines.get(&mistake.place.line) {
-                *mistake = mistake.clone().name_disguised(line);
+            if let Some(line) = self.lines.get(&error.place.line) {
+                *error = error.clone().name_disguised(line);
             }
         }
         self
     }
 
-    /// Returns the text of the mistakes that are shown, separated by blank lines, without the last line that counts
+    /// Returns the text of the errors that are shown, separated by blank lines, without the last line that counts
     /// them.
     #[must_use]
     pub fn reports(&self) -> String {
-        let reports: Vec<_> = self.shown.iter().map(|mistake| self.report(mistake)).collect();
+        let reports: Vec<_> = self.shown.iter().map(|error| self.report(error)).collect();
         reports.join("\n")
     }
 
-    /// Returns the first mistake in a few lines, for people who have just typed the line: the message, the line, and
+    /// Returns the first error in a few lines, for people who have just typed the line: the message, the line, and
     /// the correction. There is no line end after the last line.
     #[must_use]
     pub fn brief(&self) -> String {
-        let Some(mistake) = self.shown.first() else { return String::new() };
-        let report =
-            title(Level::ERROR, &mistake.message) + &self.drawing(mistake, mistake.place.line.to_string().len());
+        let Some(error) = self.shown.first() else { return String::new() };
+        let report = title(Level::ERROR, &error.message) + &self.drawing(error, error.place.line.to_string().len());
         // The frame that is drawn around a line has lines with nothing but a bar.
         let says_something = |line: &&str| line.trim() != "|";
         report.lines().filter(says_something).collect::<Vec<_>>().join("\n")
     }
 
-    /// Returns the text of one mistake, drawn as compilers do, with a line end.
-    fn report(&self, mistake: &Diagnostic) -> String {
-        let width = mistake.lines().max().map_or(1, |line| line.to_string().len());
-        let mut report = title(Level::ERROR, &mistake.message);
-        report.push_str(&self.origin(mistake.place, width));
-        report.push_str(&self.drawing(mistake, width));
-        if let Some((place, what)) = &mistake.also {
+    /// Returns the text of one error, drawn as compilers do, with a line end.
+    fn report(&self, error: &Diagnostic) -> String {
+        let width = error.lines().max().map_or(1, |line| line.to_string().len());
+        let mut report = title(Level::ERROR, &error.message);
+        report.push_str(&self.origin(error.place, width));
+        report.push_str(&self.drawing(error, width));
+        if let Some((place, what)) = &error.also {
             report.push_str(&title(Level::NOTE, what));
             report.push_str(&self.origin(*place, width));
             let note = Diagnostic::new("", *place);
@@ -191,28 +190,27 @@ impl DiagnosticReport {
     fn origin(&self, place: SourceSpan, width: usize) -> String {
         let before = self.lines.get(&place.line).and_then(|line| line.get(..place.start));
         let column = before.map_or(place.start, |before| before.chars().count()) + 1;
-        let name: String =
-            self.source_name.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect();
+        let name: String = self.source_name.chars().map(|c| if c.is_control() { '?' } else { c }).collect();
         format!("{:width$}--> {name}:{}:{}\n", "", place.line, column)
     }
 
     /// Draws the line with its caret and label, and the help below it.
-    fn drawing(&self, mistake: &Diagnostic, width: usize) -> String {
+    fn drawing(&self, error: &Diagnostic, width: usize) -> String {
         let mut group = Group::with_level(Level::ERROR);
-        if let Some(line) = self.lines.get(&mistake.place.line) {
-            let excerpt = Excerpt::of(line, mistake.place.range());
-            let label = (!mistake.label.is_empty()).then_some(mistake.label.as_str());
+        if let Some(line) = self.lines.get(&error.place.line) {
+            let excerpt = Excerpt::of(line, error.place.range());
+            let label = (!error.label.is_empty()).then_some(error.label.as_str());
             let annotation = AnnotationKind::Primary.span(excerpt.marked).label(label);
-            let snippet = Snippet::source(excerpt.text).line_start(mistake.place.line).annotation(annotation);
+            let snippet = Snippet::source(excerpt.text).line_start(error.place.line).annotation(annotation);
             group = group.element(snippet);
         }
-        if let Some(help) = &mistake.help {
+        if let Some(help) = &error.help {
             group = group.element(Level::HELP.message(help.as_str()));
         }
         if group.is_empty() {
             return String::new();
         }
-        indented(&RENDERER.render(&[group]), width - mistake.place.line.to_string().len())
+        indented(&RENDERER.render(&[group]), width - error.place.line.to_string().len())
     }
 }
 
@@ -220,14 +218,12 @@ impl DiagnosticReport {
 /// terminal.
 const RENDERER: Renderer = Renderer::plain().term_width(10_000);
 
-/// Returns the first line of a mistake: `error: MESSAGE`.
+/// Returns the first line of an error: `error: MESSAGE`.
 fn title(level: Level<'_>, message: &str) -> String {
-    let mut title = RENDERER.render(&[Group::with_title(level.primary_title(message))]);
-    title.push('\n');
-    title
+    RENDERER.render(&[Group::with_title(level.primary_title(message))]) + "\n"
 }
 
-/// Indents each line by `by` blanks, so that two drawings with line numbers of different length are aligned.
+/// Indents each line by `by` spaces, so that two drawings with line numbers of different length are aligned.
 fn indented(drawing: &str, by: usize) -> String {
     drawing.lines().map(|line| format!("{:by$}{line}\n", "")).collect()
 }
@@ -245,35 +241,35 @@ impl fmt::Display for DiagnosticReport {
 
 impl std::error::Error for DiagnosticReport {}
 
-/// Collects mistakes. The first ones are kept, further ones are counted.
+/// Collects errors. The first ones are kept, further ones are counted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Diagnostics {
     kept: Vec<Diagnostic>,
     count: usize,
-    /// Warnings, which are no mistakes.
+    /// Warnings, which are no errors.
     pub(super) warnings: DoubtfulWords,
     /// Whether the parser stopped for lack of memory.
     pub(super) is_out_of_memory: bool,
-    /// The indices of the kept mistakes about an unknown node, each with that node.
+    /// The indices of the kept errors about an unknown node, each with that node.
     unknown_ids: Vec<(usize, SoughtId)>,
 }
 
 impl Diagnostics {
-    /// Adds a mistake. `make` is only called if the mistake is kept.
+    /// Adds an error. `make` is only called if the error is kept.
     pub(super) fn add(&mut self, make: impl FnOnce() -> Diagnostic) {
         let made = self.keeps().then(make);
         self.add_made(made);
     }
 
-    /// Adds a mistake, which is `None` if it [is not kept](Self::keeps).
+    /// Adds an error, which is `None` if it [is not kept](Self::keeps).
     pub(super) fn add_made(&mut self, made: Option<Diagnostic>) {
         self.count += 1;
         self.kept.extend(made);
     }
 
-    /// Replaces all mistakes after the first `count` by one that explains them.
+    /// Replaces all errors after the first `count` by one that explains them.
     pub(super) fn replace_since(&mut self, count: usize, make: impl FnOnce() -> Diagnostic) {
-        // Mistakes beyond the limit were counted but not kept.
+        // Errors beyond the limit were counted but not kept.
         let kept = count.min(limits::MISTAKES_SHOWN);
         self.kept.truncate(kept);
         self.unknown_ids.retain(|(index, _)| *index < kept);
@@ -281,37 +277,37 @@ impl Diagnostics {
         self.add(make);
     }
 
-    /// Records that the next mistake is about an unknown node.
+    /// Records that the next error is about an unknown node.
     pub(super) fn next_is_about_unknown_id(&mut self, sought: SoughtId) {
         if self.keeps() {
             self.unknown_ids.push((self.kept.len(), sought));
         }
     }
 
-    /// Returns the number of mistakes so far.
+    /// Returns the number of errors so far.
     pub(super) fn count(&self) -> usize {
         self.count
     }
 
-    /// Returns whether the next mistake will be kept.
+    /// Returns whether the next error will be kept.
     pub(super) fn keeps(&self) -> bool {
         self.kept.len() < limits::MISTAKES_SHOWN
     }
 
-    /// Calls `explain` with each mistake about an unknown node, after it is known which nodes join later.
+    /// Calls `explain` with each error about an unknown node, after it is known which nodes join later.
     pub(super) fn explain_unknown_ids(&mut self, explain: impl Fn(&mut Diagnostic, SoughtId)) {
         for (index, sought) in self.unknown_ids.drain(..) {
             explain(&mut self.kept[index], sought);
         }
     }
 
-    /// Returns the kept mistakes, in the order of the script.
+    /// Returns the kept errors, in the order of the script.
     pub(super) fn into_kept(mut self) -> Vec<Diagnostic> {
-        self.kept.sort_by_key(|mistake| (mistake.place.line, mistake.place.start));
+        self.kept.sort_by_key(|error| (error.place.line, error.place.start));
         self.kept
     }
 
-    /// Returns the report of all mistakes, with the lines of `source` that are shown.
+    /// Returns the report of all errors, with the lines of `source` that are shown.
     pub(super) fn into_report(self, source: &Source) -> DiagnosticReport {
         let Self { count, is_out_of_memory, .. } = self;
         let shown = self.into_kept();

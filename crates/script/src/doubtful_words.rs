@@ -24,7 +24,7 @@ enum Doubt {
     Quotes,
     /// The word has only an opening quote: a space or a comment has ended it.
     OpenQuote,
-    /// The word has an invisible character, or a look-alike of a blank or a quote.
+    /// The word has an invisible character, or a look-alike of a space or a quote.
     Disguised,
 }
 
@@ -62,8 +62,8 @@ impl DoubtfulWords {
 fn doubt(word: &str) -> Option<(Doubt, String)> {
     // Only evaluated for words with a warning, which are rare.
     let stored = || in_backquotes(word);
-    if let Some((_, letter)) = first_disguised(word) {
-        let text = format!("the key or value {} contains {}", stored(), name_of_disguised(letter));
+    if let Some((_, c)) = first_disguised(word) {
+        let text = format!("the key or value {} contains {}", stored(), name_of_disguised(c));
         return Some((Doubt::Disguised, text));
     }
     if let Some(last) = word.chars().next_back().filter(|last| word.len() > 1 && [';', ','].contains(last)) {

@@ -1,4 +1,4 @@
-//! Shortens a long line to the part around the place of a mistake.
+//! Shortens a long line to the part around the place of an error.
 //!
 //! A line of at most [`WIDTH`] characters is shown whole. Of a longer one, that many characters around the marked bytes
 //! are shown, with `…` in place of the rest. The work depends on the width, not on the length of the line.
@@ -49,8 +49,8 @@ impl Excerpt {
 }
 
 /// Replaces control characters above U+007F. The renderer replaces only tabs and the other control characters.
-fn visible(letter: char) -> char {
-    if letter.is_control() && !letter.is_ascii() { char::REPLACEMENT_CHARACTER } else { letter }
+fn visible(c: char) -> char {
+    if c.is_control() && !c.is_ascii() { char::REPLACEMENT_CHARACTER } else { c }
 }
 
 /// Returns a word in backquotes for a message, shortened if it is long.
@@ -67,7 +67,7 @@ pub(super) fn boundary_before(text: &str, at: usize) -> usize {
 
 /// Returns the length of the first `most` characters of `text` in bytes, and their number.
 fn first_characters(text: &str, most: usize) -> (usize, usize) {
-    text.chars().take(most).fold((0, 0), |(bytes, count), letter| (bytes + letter.len_utf8(), count + 1))
+    text.chars().take(most).fold((0, 0), |(bytes, count), c| (bytes + c.len_utf8(), count + 1))
 }
 
 /// Returns the byte at which the last `most` characters of `text` begin.

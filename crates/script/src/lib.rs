@@ -50,7 +50,7 @@ pub use doubtful_words::{DoubtfulWords, without_punctuation};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};
-pub use parser::{ConsoleParser, LineParser, parse};
+pub use parser::{LineParser, parse};
 pub use reference::{NodeReference, Numbering, Role, SourceSpan, Target};
 pub use remarks::Remarks;
 pub use source::Source;

@@ -1,7 +1,7 @@
 //! Keeps the names that a script has defined so far: nodes that joined, operations, snapshots.
 //!
 //! At first all nodes share one set of numbers: a number is a server or a client. A number that was joined as both is
-//! *doubtful*: that was reported once, and later lines may use it either way, so that one mistake does not cause
+//! *doubtful*: that was reported once, and later lines may use it either way, so that one error does not cause
 //! twenty. After a command that joins nodes by their count, servers and clients are numbered separately, and a number
 //! may be one of each.
 //!
@@ -111,17 +111,8 @@ pub(super) struct JoinedNodes {
     pub(super) numbering: Numbering,
     /// The numbers of the servers that listen at each port, as far as they are known.
     ports: BTreeMap<u32, BTreeSet<u32>>,
-    membership: Membership,
-}
-
-/// The way in which nodes become known, which messages to users mention.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Membership {
-    /// Nodes join by lines of a script.
-    #[default]
-    Join,
-    /// Nodes are in the cluster from the start, by hand.
-    Given,
+    /// Whether the nodes are there from the start, instead of joining by lines of a script.
+    is_standalone: bool,
 }
 
 /// A node as a word names it: by its number, or by its name.
@@ -157,9 +148,9 @@ pub(super) struct JoinedNode {
 }
 
 impl JoinedNodes {
-    /// Returns the nodes of a cluster by hand: its servers, and the node of the console. No line joins them.
+    /// Returns the nodes of a standalone cluster: its servers, and the node of the console. No line joins them.
     pub(super) fn given(nodes: impl IntoIterator<Item = NodeName>, nowhere: SourceSpan) -> Self {
-        let mut given = Self { numbering: Numbering::PerKind, membership: Membership::Given, ..Self::default() };
+        let mut given = Self { numbering: Numbering::PerKind, is_standalone: true, ..Self::default() };
         for node in nodes {
             given.join(node, false, nowhere);
         }
@@ -173,7 +164,7 @@ impl JoinedNodes {
         match (self.numbering, self.kind_sought(id, wanted)) {
             (Numbering::PerKind, Some(kind)) => {
                 // Servers that are named as Maelstrom does are servers too, so that `0` can stand for `n0`.
-                let node = || of_kind(NodeKind::Node).filter(|_| kind.is_server());
+                let node = || if kind.is_server() { of_kind(NodeKind::Node) } else { None };
                 id.kind.and_then(of_kind).or_else(|| of_kind(kind)).or_else(node)
             }
             (Numbering::Common, _) | (_, None) => self.first_of(id.number),
@@ -251,10 +242,7 @@ impl JoinedNodes {
 
     /// Returns the message about the unknown number of a node; `what` is the kind that was needed.
     pub(super) fn report_unknown(&self, what: &str, number: u32) -> String {
-        match self.membership {
-            Membership::Join => format!("{what} {number} has not joined the cluster"),
-            Membership::Given => format!("{what} {number} is not in the cluster"),
-        }
+        format!("{what} {number} {} the cluster", if self.is_standalone { "is not in" } else { "has not joined" })
     }
 
     /// Returns the help for the unknown number of a node: a similar number, or the nodes of the kind `wanted`, or of
@@ -275,9 +263,10 @@ impl JoinedNodes {
         }
         let listed: Vec<_> = fitting().take(IDS_LISTED).map(|name| self.text(name)).collect();
         let more = fitting().count() - listed.len();
-        let (none, one, several) = match self.membership {
-            Membership::Join => ("has joined before this line", "that has joined", "that have joined"),
-            Membership::Given => ("is in the cluster", "in the cluster", "in the cluster"),
+        let (none, one, several) = if self.is_standalone {
+            ("is in the cluster", "in the cluster", "in the cluster")
+        } else {
+            ("has joined before this line", "that has joined", "that have joined")
         };
         match (listed.as_slice(), more) {
             ([], _) if self.joined.is_empty() => {

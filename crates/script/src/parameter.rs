@@ -129,7 +129,7 @@ impl Parameter {
         self.name.to_uppercase()
     }
 
-    /// Returns the text for the argument in usage lines and mistakes, without a keyword or key.
+    /// Returns the text for the argument in usage lines and errors, without a keyword or key.
     pub(super) fn shown(&self) -> String {
         let name = self.in_capitals();
         match (self.place, self.syntax) {
@@ -138,7 +138,7 @@ impl Parameter {
         }
     }
 
-    /// Returns what stands before the argument: a keyword and a blank, a key and `=`, or nothing.
+    /// Returns what stands before the argument: a keyword and a space, a key and `=`, or nothing.
     pub(super) fn before(&self) -> [&'static str; 2] {
         match self.place {
             ArgumentPosition::InOrder | ArgumentPosition::AtEnd => ["", ""],

@@ -1,8 +1,8 @@
 //! Parses lines into statements, with the nodes and names that earlier lines defined.
 //!
 //! [`parse`] parses a whole script. The steps of a script in YAML are converted to lines first. [`LineParser`] parses
-//! lines one by one, also those that are typed at a prompt. After a line with mistakes, the nodes that it would have
-//! joined count as joined, so that one mistake does not cause twenty.
+//! lines one by one, also those that are typed at a prompt. After a line with errors, the nodes that it would have
+//! joined count as joined, so that one error does not cause twenty.
 //!
 //! A line may have a command nested in another one (`async a = put 2 x 1`), and lines may form a block (`par`, `end`).
 
@@ -10,8 +10,6 @@ mod console;
 mod order;
 mod parsed_lines;
 mod typed_lines;
-
-pub use console::ConsoleParser;
 
 use std::collections::TryReserveError;
 use std::ops::Range;
@@ -22,20 +20,19 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 
 use crate::arguments::{ArgumentReader, ParsedLine};
 use crate::command::{CommandInfo, Phase};
-use crate::completion::{LineCompletion, LineToComplete, UsedKeys};
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
 use crate::doubtful_words::DoubtfulWords;
 use crate::excerpt::{boundary_before, in_backquotes};
-use crate::names::{KnownNames, NewNames, NodeId, SoughtId};
+use crate::names::{JoinedNode, KnownNames, NewNames, NodeId};
 use crate::nearest::nearest;
 use crate::notation::Notation;
-use crate::parser::console::{meant_console, no_command, written_apart};
-use crate::parser::order::{OuterCommand, ScriptOrder};
+use crate::parser::console::{NOWHERE, meant_console, no_command, written_apart};
+use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::quoting::begins_comment;
 use crate::reference::{Numbering, SourceSpan};
 use crate::remarks::{LineRemarks, Remarks};
-use crate::source::{LinesBeforeTyping, Source};
+use crate::source::{FIRST_LINE, LinesBeforeTyping, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
 use crate::words::{SPACES, TypedCommand, command_name, command_separator};
@@ -46,60 +43,66 @@ const NESTING_DEPTH: usize = 8;
 
 /// Parses a script in its notation, up to the command that ends it.
 ///
-/// If the script has mistakes, it is parsed again with look-alikes of blanks and quotes replaced: first in the lines
-/// with mistakes, then everywhere.
+/// If the script has errors, it is parsed again with look-alikes of spaces and quotes replaced: first in the lines
+/// with errors, then everywhere.
 ///
 /// # Errors
-/// If no attempt succeeds, returns the mistakes of the attempt with the fewest.
+/// If no attempt succeeds, returns the errors of the attempt with the fewest.
 pub fn parse<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
-    let mistakes = match parse_as_it_stands(table, source) {
+    let errors = match parse_source_verbatim(table, source) {
         Ok(script) => return Ok(script),
         Err(report) if report.is_out_of_memory => return Err(report),
-        Err(mistakes) => mistakes,
+        Err(errors) => errors,
     };
-    let mistaken = mistakes.mistaken_lines();
-    let in_these_lines = source.as_typed(|line| mistaken.as_ref().is_none_or(|mistaken| mistaken.contains(&line)));
-    // A character in one line may cause a mistake that is found in another, such as a node that has not joined.
+    let failing = errors.lines_with_errors();
+    let in_these_lines = source.as_typed(|line| failing.as_ref().is_none_or(|failing| failing.contains(&line)));
+    // A character in one line may cause an error that is found in another, such as a node that has not joined.
     let everywhere = source.as_typed(|_| true);
     let mut reports = Vec::new();
     for (typed, before) in in_these_lines.into_iter().chain(everywhere) {
-        match parse_as_it_stands(table, &typed) {
+        match parse_source_verbatim(table, &typed) {
             Ok(mut script) => {
                 // The places of the statements must be those in the original text.
-                script
-                    .statements
-                    .iter_mut()
-                    .for_each(|statement| statement.change_places(&|place| before.place(place)));
+                for statement in &mut script.statements {
+                    statement.change_places(&|place| before.place(place));
+                }
                 return Ok(script);
             }
-            Err(mistakes) => reports.push(mistakes.before_typing(source, &before)),
+            Err(errors) => reports.push(errors.before_typing(source, &before)),
         }
     }
-    reports.push(mistakes.before_typing(source, &LinesBeforeTyping::default()));
+    reports.push(errors.before_typing(source, &LinesBeforeTyping::default()));
     Err(reports.into_iter().min_by_key(|report| report.count).expect("there is at least one"))
 }
 
 /// Parses a script without replacing look-alikes.
-fn parse_as_it_stands<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
+fn parse_source_verbatim<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
     let mut parser = LineParser::new(table);
     let (statements, remarks) = match source.notation {
         Notation::Lines => parser.read_lines(source),
         Notation::Yaml => parser.read_document(source),
     };
     let warnings = parser.take_warnings();
-    parser.finish(source)?;
+    if parser.diagnostics.count() > 0 {
+        let mut diagnostics = std::mem::take(&mut parser.diagnostics);
+        // Only now is it known which of the unknown nodes join on later lines.
+        diagnostics.explain_unknown_ids(|error, (id, wanted)| parser.explain_unknown_id(error, id, wanted));
+        return Err(diagnostics.into_report(source));
+    }
     let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
     Ok(Script { source_name: source.name.clone(), statements, remarks, warnings })
 }
 
 /// Parses lines one by one, and keeps the names that they define and the order of their commands.
 ///
-/// A line with mistakes still joins its nodes. A prompt does not execute such a line, and so continues with a clone
+/// A line with errors still joins its nodes. A prompt does not execute such a line, and so continues with a clone
 /// that it made before the line.
 #[derive(Clone)]
 pub struct LineParser<A: 'static> {
     pub(super) table: &'static Table<A>,
     pub(super) known: KnownNames,
+    /// The standalone node at whose console all lines are typed, if there is one.
+    pub(super) console: Option<NodeName>,
     order: ScriptOrder,
     diagnostics: Diagnostics,
     /// The byte in the last line at which the comment after its command begins.
@@ -115,6 +118,7 @@ impl<A> LineParser<A> {
         Self {
             table,
             known: KnownNames::default(),
+            console: None,
             order: ScriptOrder::default(),
             diagnostics: Diagnostics::default(),
             comment: None,
@@ -122,41 +126,44 @@ impl<A> LineParser<A> {
         }
     }
 
-    /// Parses the next line of a prompt, which is given without its line end. Returns `None` if the line is blank or a
+    /// Parses the next line of a prompt or console, without its line end. Returns `None` if the line is blank or a
     /// comment, or if the script has ended.
     ///
     /// # Errors
-    /// Returns the mistakes of the line.
+    /// Returns the errors of the line.
     pub fn parse_line(&mut self, line_number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>>
     where
         A: Clone,
     {
         // Only a line with look-alikes is parsed a second time, and needs the parser as it was before the line.
         let before = first_disguised(text).map(|_| self.clone());
-        let read = self.parse_line_as_it_stands(line_number, text);
-        let (Err(mistakes), Some(mut before)) = (&read, before) else { return read };
-        match before.parse_line_as_it_stands(line_number, &typed(text)) {
+        let read = self.parse_verbatim(line_number, text);
+        let (Err(errors), Some(mut before)) = (&read, before) else { return read };
+        match before.parse_verbatim(line_number, &typed(text)) {
             Ok(statement) => {
                 *self = before;
                 Ok(statement)
             }
-            Err(_) => Err(mistakes.iter().map(|mistake| mistake.clone().name_disguised(text)).collect()),
+            Err(_) => Err(errors.iter().map(|error| error.clone().name_disguised(text)).collect()),
         }
     }
 
-    /// Parses a line of a prompt without replacing look-alikes.
-    fn parse_line_as_it_stands(
-        &mut self,
-        line_number: usize,
-        text: &str,
-    ) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
-        let statement = self.read_line(SourceLine::new(line_number, text, LineOrigin::Prompt));
-        self.take_mistakes().map_or(Ok(statement), Err)
-    }
-
-    /// Returns the mistakes since the last call, if there are any.
-    fn take_mistakes(&mut self) -> Option<Vec<Diagnostic>> {
-        (self.diagnostics.count() > 0).then(|| std::mem::take(&mut self.diagnostics).into_kept())
+    /// Parses a line without replacing look-alikes.
+    fn parse_verbatim(&mut self, number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
+        let statement = match self.console {
+            None => self.read_line(SourceLine::new(number, text, LineOrigin::Prompt)),
+            Some(node) => {
+                self.read_standalone(SourceLine::new(number, text, LineOrigin::Standalone), &node.to_string())
+            }
+        };
+        if self.diagnostics.count() == 0 {
+            return Ok(statement);
+        }
+        let mut errors = std::mem::take(&mut self.diagnostics).into_kept();
+        for error in &mut errors {
+            error.also.take_if(|(place, _)| *place == NOWHERE);
+        }
+        Err(errors)
     }
 
     /// Returns the warnings since the last call, about keys and values that were probably not meant as they are
@@ -168,23 +175,16 @@ impl<A> LineParser<A> {
     /// Parses a script in lines. Also returns its comments and blank lines, by line.
     fn read_lines(&mut self, source: &Source) -> (Vec<Statement<A>>, LineRemarks) {
         let mut parsed = ParsedLines::default();
-        match self.read_lines_into(source, &mut parsed) {
-            Ok(()) => {
-                self.order.note_end(&mut self.diagnostics);
-                (parsed.statements, parsed.remarks)
-            }
-            Err(_) => {
-                // The error needs memory too.
-                drop(parsed);
-                self.diagnostics.is_out_of_memory = true;
-                self.diagnostics.add(|| {
-                    let place = SourceSpan { line: 1, start: 0, end: 0 };
-                    Diagnostic::new("the script does not fit into the available memory", place)
-                        .help("raise the memory limit, or split the script")
-                });
-                Default::default()
-            }
+        if self.read_lines_into(source, &mut parsed).is_ok() {
+            self.order.note_end(&mut self.diagnostics);
+            return (parsed.statements, parsed.remarks);
         }
+        // The error needs memory too.
+        drop(parsed);
+        self.diagnostics.is_out_of_memory = true;
+        let error = Diagnostic::new("the script does not fit into the available memory", FIRST_LINE);
+        self.diagnostics.add(|| error.help("raise the memory limit, or split the script"));
+        Default::default()
     }
 
     fn read_lines_into<'s>(
@@ -200,7 +200,7 @@ impl<A> LineParser<A> {
                 Some(remark.map(Box::from))
             } else if self.ended() {
                 // Lines after the end of the script are kept as comments, so that the formatter can write them again.
-                Some(Some(without_control_characters(line.text).into()))
+                Some(Some(without_control_characters(line.text.trim()).into()))
             } else {
                 self.comment = None;
                 if let Some(statement) = self.read_line(line) {
@@ -221,26 +221,16 @@ impl<A> LineParser<A> {
         let (steps, remarks) = yaml::read(self.table, &source.text, &mut self.diagnostics);
         let mut statements = Vec::new();
         for step in &steps {
-            match step.is_refused {
-                true => self.read_refused_line(SourceLine::of_mapped(step)),
-                false => statements.extend(self.read_line(SourceLine::of_mapped(step))),
+            if step.is_refused {
+                // Its errors are reported already. It is parsed only to record the nodes that it joins.
+                let reported = std::mem::take(&mut self.diagnostics);
+                self.read_line(SourceLine::of_mapped(step));
+                self.diagnostics = reported;
+            } else {
+                statements.extend(self.read_line(SourceLine::of_mapped(step)));
             }
         }
         (statements, remarks)
-    }
-
-    /// Ends the parsing of a source.
-    ///
-    /// # Errors
-    /// If there are mistakes, returns all of them.
-    fn finish(mut self, source: &Source) -> Result<(), DiagnosticReport> {
-        if self.diagnostics.count() == 0 {
-            return Ok(());
-        }
-        let mut diagnostics = std::mem::take(&mut self.diagnostics);
-        // Only now is it known which of the unknown nodes join on later lines.
-        diagnostics.explain_unknown_ids(|mistake, sought| self.explain_unknown_id(mistake, sought));
-        Err(diagnostics.into_report(source))
     }
 
     /// Returns whether a command has ended the script.
@@ -255,23 +245,7 @@ impl<A> LineParser<A> {
         self.order.block.is_some()
     }
 
-    /// Returns the nodes that have joined so far, ordered by number.
-    pub fn joined(&self) -> impl Iterator<Item = NodeName> {
-        self.known.nodes.iter()
-    }
-
-    /// Returns the possible completions of the last word of a line that is being typed. `keys` are the keys that
-    /// operations used.
-    #[must_use]
-    pub fn complete(&self, line: &str, keys: &UsedKeys) -> LineCompletion
-    where
-        A: Clone,
-    {
-        let mistakes = |line: &str| self.clone().parse_line(1, line).err().unwrap_or_default();
-        LineToComplete { line, console: None, mistakes }.complete(self, keys)
-    }
-
-    /// Parses a line. Mistakes are added to the diagnostics.
+    /// Parses a line. Errors are added to the diagnostics.
     fn read_line(&mut self, line: SourceLine<'_>) -> Option<Statement<A>> {
         if self.ended() {
             return None;
@@ -286,8 +260,8 @@ impl<A> LineParser<A> {
         statement
     }
 
-    /// If a line has mistakes and contains a second command, replaces them by one mistake that says so. `before` is the
-    /// number of mistakes in earlier lines.
+    /// If a line has errors and contains a second command, replaces them by one error that says so. `before` is the
+    /// number of errors in earlier lines.
     fn explain_second_command(&mut self, line: SourceLine<'_>, before: usize) {
         // In YAML there is no next line for the second command, so this explanation would not help.
         if self.diagnostics.count() == before || line.is_mapped() {
@@ -320,19 +294,16 @@ impl<A> LineParser<A> {
             || word.split_once(':').is_some_and(is_console)
     }
 
-    /// Parses a line whose mistakes were already reported, only to record the nodes that it joins.
-    fn read_refused_line(&mut self, line: SourceLine<'_>) {
-        let known = std::mem::take(&mut self.diagnostics);
-        self.read_line(line);
-        self.diagnostics = known;
-    }
-
     /// Parses a command from its name to the end of the line. `outer` is the command in which it is nested.
     fn read_command(&mut self, typed: &TypedCommand<'_>, outer: Option<OuterCommand>) -> Option<Statement<A>> {
         let TypedCommand { line, node, name } = typed;
-        let found = match node {
-            None => self.find(typed)?,
-            Some(node) => self.find_at_console(typed, node)?,
+        let found = if let Some(node) = node {
+            self.find_at_console(typed, node)?
+        } else if let Some(found) = self.table.entry(name.text, name.range.end) {
+            found
+        } else {
+            self.report_unknown_command(typed);
+            return None;
         };
         let command = &found.entry.info;
         let before = self.diagnostics.count();
@@ -346,35 +317,38 @@ impl<A> LineParser<A> {
         let action = (found.entry.read)(&mut reader);
         let ParsedLine { arguments, keys, roles, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
-        self.note_consoles(command, action.as_ref());
+        if let Some(consoles) = self.table.typing.as_ref().and_then(|it| (it.consoles_after)(command, action.as_ref()))
+        {
+            (self.known.consoles, self.has_defined) = (consoles, true);
+        }
         self.known.note_readers(&new_names);
         self.note_settings(command, *line, &keys);
         match outer {
             None => {
                 let first_node = self.known.nodes.first().map(|joined| joined.place);
-                self.order.note((command, *line, place), first_node, &mut self.diagnostics);
+                self.order.note(PlacedCommand { command, line: *line, place }, first_node, &mut self.diagnostics);
             }
-            Some(outer) => outer.check_joins_nobody_new(&new_names, (&self.known, place), &mut self.diagnostics),
+            Some(outer) => outer.check_joins_nobody_new(&new_names, &self.known, place, &mut self.diagnostics),
         }
         let is_sound = self.diagnostics.count() == before;
-        // A line with mistakes joins its nodes all the same. Otherwise each later line that names them would have a
-        // mistake too.
-        self.note_names(command, (&new_names, place), is_sound);
-        let nested = nested_at.and_then(|at| self.read_nested(command, (*line, at), outer)).map(Box::new);
+        // A line with errors joins its nodes all the same. Otherwise each later line that names them would have an
+        // error too.
+        self.note_names(command, &new_names, place, is_sound);
+        let nested = nested_at.and_then(|at| self.read_nested(command, *line, at, outer)).map(Box::new);
         let console = node.as_ref().zip(found.console).and_then(|(node, console)| self.node_of_console(node, console));
-        // Also a mistake in the nested command makes the whole statement invalid.
-        let action = action.filter(|_| self.diagnostics.count() == before)?;
-        let typed_name = found.typed_name;
-        let (arguments, roles, message_types) = (arguments.into(), roles.into(), message_types.into());
+        // Also an error in the nested command makes the whole statement invalid.
+        if self.diagnostics.count() != before {
+            return None;
+        }
         let parsed = ParsedCommand {
             command,
-            action,
-            typed_name,
+            action: action?,
+            typed_name: found.typed_name,
             console,
             is_typed_line: false,
-            arguments,
-            roles,
-            message_types,
+            arguments: arguments.into(),
+            roles: roles.into(),
+            message_types: message_types.into(),
         };
         Some(Statement { parsed: Arc::new(parsed), nested, place })
     }
@@ -382,7 +356,7 @@ impl<A> LineParser<A> {
     /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors
     /// then, since quotes are part of keys and values in lines that are valid that way.
     fn reads_quotes(&self, typed: &TypedCommand<'_>, found: &FoundCommand<A>) -> bool {
-        let mistakes = |reads_quotes| {
+        let errors = |reads_quotes| {
             let mut diagnostics = Diagnostics::default();
             let mut reader = ArgumentReader::new(typed, found, &self.known, &mut diagnostics);
             reader.reads_quotes = reads_quotes;
@@ -393,14 +367,15 @@ impl<A> LineParser<A> {
         };
         let may_have_quotes =
             found.console.is_none() && found.entry.info.takes_datum() && typed.line.text.contains('"');
-        may_have_quotes && mistakes(true) < mistakes(false)
+        may_have_quotes && errors(true) < errors(false)
     }
 
     /// Parses the command that is nested in `command`, from the byte `at` on.
     fn read_nested(
         &mut self,
         command: &'static CommandInfo,
-        (line, at): (SourceLine<'_>, usize),
+        line: SourceLine<'_>,
+        at: usize,
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
         let name = command_name(line.text, at)?;
@@ -417,35 +392,21 @@ impl<A> LineParser<A> {
         self.read_from(line, name, Some(outer))
     }
 
-    /// Returns the command that a line names. If there is none, that is reported.
-    fn find(&mut self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
-        let found = self.table.entry(typed.name.text, typed.name.range.end);
-        if found.is_none() {
-            self.report_unknown_command(typed);
-        }
-        found
-    }
-
-    fn note_consoles(&mut self, command: &CommandInfo, action: Option<&A>) {
-        if let Some(consoles) = self.table.typing.as_ref().and_then(|it| (it.consoles_after)(command, action)) {
-            (self.known.consoles, self.has_defined) = (consoles, true);
-        }
-    }
-
     /// Records the settings among the arguments of a command, such as `cluster protocol=raft`, as if each had a line of
     /// its own.
     fn note_settings(&mut self, command: &CommandInfo, line: SourceLine<'_>, keys: &[Option<Range<usize>>]) {
         for (parameter, range) in command.parameters.iter().zip(keys) {
             let setting = parameter.key().and_then(|key| self.table.find(key));
             if let (Some(setting), Some(range)) = (setting.filter(|known| known.phase == Phase::Setting), range) {
-                self.order.note_setting((setting, line, line.place(range.clone())), &mut self.diagnostics);
+                let placed = PlacedCommand { command: setting, line, place: line.place(range.clone()) };
+                self.order.note_setting(placed, &mut self.diagnostics);
             }
         }
     }
 
-    /// Records the names that a line defines, even if the line has mistakes. If it is then unknown how many nodes the
+    /// Records the names that a line defines, even if the line has errors. If it is then unknown how many nodes the
     /// line joins, the greatest possible number is assumed.
-    fn note_names(&mut self, command: &CommandInfo, (new, place): (&NewNames, SourceSpan), is_sound: bool) {
+    fn note_names(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_sound: bool) {
         self.has_defined |= !new.joined.is_empty() || !new.others.is_empty() || command.phase == Phase::ClusterSetup;
         for (node, is_misnamed) in &new.joined {
             self.known.nodes.join(node.name, *is_misnamed, place);
@@ -474,7 +435,7 @@ impl<A> LineParser<A> {
 
     /// Parses a line that was reported already, without its control characters, only to record the nodes that it joins.
     fn read_for_names(&mut self, line: SourceLine<'_>) {
-        let text: String = line.text.chars().filter(|letter| !is_control_except_tab(*letter)).collect();
+        let text = without_control_characters(line.text);
         if let Some(name) = command_name(&text, 0) {
             self.read_names_as(name.text, &TypedCommand { line: line.with_text(&text), node: None, name });
         }
@@ -483,18 +444,18 @@ impl<A> LineParser<A> {
     /// Parses a line that was reported already as the command `name`, only to record the nodes that it joins.
     fn read_names_as(&mut self, name: &str, typed: &TypedCommand<'_>) {
         let Some(found) = self.table.entry(name, typed.name.range.end) else { return };
-        // The mistakes of this second attempt would only repeat or contradict the reported one.
+        // The errors of this second attempt would only repeat or contradict the reported one.
         let mut diagnostics = Diagnostics::default();
         let mut reader = ArgumentReader::new(typed, &found, &self.known, &mut diagnostics);
         (found.entry.read)(&mut reader);
         let new = NewNames { others: Vec::new(), ..reader.parsed.new_names };
-        self.note_names(&found.entry.info, (&new, typed.line.place(0..0)), false);
+        self.note_names(&found.entry.info, &new, typed.line.place(0..0), false);
     }
 
     /// Reports an unknown command. If a command with a similar name joins nodes, the line joins them too.
     fn report_unknown_command(&mut self, typed: &TypedCommand<'_>) {
         let name = typed.name.text;
-        // No suggestion is computed for mistakes that are only counted: that would take most of the time.
+        // No suggestion is computed for errors that are only counted: that would take most of the time.
         let looked_for = self.diagnostics.keeps() && meant_console(name).is_none() && !name.ends_with(':');
         let near = || written_apart(typed, self.table.names()).or_else(|| nearest(name, self.table.names()));
         let near = if looked_for { near() } else { None };
@@ -503,10 +464,10 @@ impl<A> LineParser<A> {
                 Some((near, command)) => format!("did you mean `{near}`?\n{}", typed.line.hint(command, None)),
                 None => self.where_typed(typed),
             };
-            let mistake = no_command(typed, help);
+            let error = no_command(typed, help);
             match console::named(&self.table.console_names, name) {
-                Some(_) => mistake.label("not a script command"),
-                None => mistake,
+                Some(_) => error.label("not a script command"),
+                None => error,
             }
         });
         self.diagnostics.add_made(made);
@@ -543,18 +504,14 @@ impl<A> LineParser<A> {
         }
     }
 
-    /// Explains a mistake about an unknown node if the node joins on a later line. Only valid at the end of the script.
-    fn explain_unknown_id(&self, mistake: &mut Diagnostic, (id, wanted): SoughtId) {
-        let Some(joined) = self.known.nodes.find(id, wanted).filter(|joined| joined.place.line > mistake.place.line)
-        else {
-            return;
-        };
-        mistake.help =
-            Some(format!("the node joins later, on line {}; a node must join before it is used", joined.place.line));
-        mistake.also = Some((
-            joined.place,
-            format!("node {} joins as a {} here", self.known.nodes.text(joined.name), joined.name.kind),
-        ));
+    /// Explains an error about an unknown node if the node joins on a later line. Only valid at the end of the script.
+    fn explain_unknown_id(&self, error: &mut Diagnostic, id: NodeId, wanted: Option<NodeKind>) {
+        let Some(&JoinedNode { name, place, .. }) = self.known.nodes.find(id, wanted) else { return };
+        if place.line > error.place.line {
+            error.help =
+                Some(format!("the node joins later, on line {}; a node must join before it is used", place.line));
+            error.also = Some((place, format!("node {} joins as a {} here", self.known.nodes.text(name), name.kind)));
+        }
     }
 }
 
@@ -573,10 +530,8 @@ fn remark(line: &str) -> Option<Option<&str>> {
     }
 }
 
-/// Returns a line after the end of the script as a comment. Such lines are not checked, so control characters are
-/// removed here.
 fn without_control_characters(text: &str) -> String {
-    text.trim().chars().filter(|letter| !is_control_except_tab(*letter)).collect()
+    text.chars().filter(|c| !is_control_except_tab(*c)).collect()
 }
 
 /// Returns a comment without its mark.
@@ -596,18 +551,18 @@ fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
         });
         return false;
     }
-    let Some((at, letter)) = text.char_indices().find(|(_, letter)| is_control_except_tab(*letter)) else {
+    let Some((at, c)) = text.char_indices().find(|(_, c)| is_control_except_tab(*c)) else {
         return true;
     };
     diagnostics.add(|| {
-        let code = format!("U+{:04X}", u32::from(letter));
-        let name = match letter {
+        let code = format!("U+{:04X}", u32::from(c));
+        let name = match c {
             '\0' => format!("a NUL byte ({code})"),
             '\r' => format!("a carriage return ({code})"),
             '\u{1b}' => format!("an escape character ({code})"),
             _ => format!("the control character {code}"),
         };
-        Diagnostic::new(format!("the line contains {name}"), line.place(at..at + letter.len_utf8()))
+        Diagnostic::new(format!("the line contains {name}"), line.place(at..at + c.len_utf8()))
             .label(code)
             .help("remove this character; a script cannot contain control characters")
     });
@@ -615,6 +570,6 @@ fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
 }
 
 /// Returns whether a character is a control character other than a tab.
-fn is_control_except_tab(letter: char) -> bool {
-    letter.is_control() && letter != '\t'
+fn is_control_except_tab(c: char) -> bool {
+    c.is_control() && c != '\t'
 }

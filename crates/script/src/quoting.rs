@@ -16,7 +16,7 @@ pub(super) fn begins_comment(rest: &str) -> bool {
 
 /// Returns whether a line can contain this key or value without quotes.
 pub(super) fn is_word(text: &str) -> bool {
-    !text.is_empty() && !text.contains(|letter: char| letter == ' ' || letter.is_control()) && !begins_comment(text)
+    !text.is_empty() && !text.contains(|c: char| c == ' ' || c.is_control()) && !begins_comment(text)
 }
 
 /// Returns the keys and values of one command as a line has them, or `None` if none needs quotes.
@@ -36,15 +36,15 @@ pub(super) fn quote_all<'t>(texts: impl Iterator<Item = &'t str> + Clone) -> Opt
 /// comment if its quotes were ordinary characters.
 pub(super) fn json_string(text: &str) -> String {
     let mut string = String::from('"');
-    for (at, letter) in text.char_indices() {
-        match letter {
-            '"' | '\\' => string.extend(['\\', letter]),
+    for (at, c) in text.char_indices() {
+        match c {
+            '"' | '\\' => string.extend(['\\', c]),
             '\n' => string.push_str("\\n"),
             '\t' => string.push_str("\\t"),
-            _ if letter.is_control() || string.ends_with(' ') && begins_comment(&text[at..]) => {
-                write!(string, "\\u{:04x}", u32::from(letter)).expect("a string takes any text");
+            _ if c.is_control() || string.ends_with(' ') && begins_comment(&text[at..]) => {
+                write!(string, "\\u{:04x}", u32::from(c)).expect("a string takes any text");
             }
-            _ => string.push(letter),
+            _ => string.push(c),
         }
     }
     string + "\""

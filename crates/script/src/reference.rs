@@ -93,7 +93,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Every role, in the order in which mistakes list them.
+    /// Every role, in the order in which errors list them.
     pub const EVERY: [Self; 6] =
         [Self::All, Self::Majority, Self::Minority, Self::Random, Self::Leader, Self::Followers];
 
@@ -147,7 +147,7 @@ pub(super) fn looks_like_a_name(word: &str) -> bool {
     let number = word.strip_prefix(['s', 'n', 'c']).unwrap_or(word);
     word.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && !word.contains(',')
-        && !number.starts_with(|letter: char| letter.is_ascii_digit())
+        && !number.starts_with(|c: char| c.is_ascii_digit())
 }
 
 #[cfg(test)]

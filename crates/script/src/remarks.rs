@@ -36,7 +36,7 @@ impl Remarks {
         self.in_slot(2 * index).map(|line| line.map(marked).unwrap_or_default())
     }
 
-    /// Returns the comment after the command with this index, with a blank and a mark before it. The text is empty if
+    /// Returns the comment after the command with this index, with a space and a mark before it. The text is empty if
     /// there is none.
     pub(super) fn behind(&self, index: usize) -> String {
         self.in_slot(2 * index + 1).flatten().map(|comment| format!(" {}", marked(comment))).collect()

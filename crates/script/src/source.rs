@@ -40,20 +40,15 @@ impl Source {
         if bytes.len() > limits::SCRIPT_BYTES {
             return Err(too_long(name, &bytes));
         }
-        match decode(bytes) {
-            Ok(text) => {
-                if let Some((what, help)) = recorded_as(&text) {
-                    let what = format!("this file is {what}, not a script");
-                    return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
-                }
-                let notation = Notation::of_file(&name, &text);
-                Ok(Self { name, notation, text })
-            }
-            Err(bytes) => Err(not_utf8(name, &bytes)),
+        let text = decode(bytes).map_err(|bytes| not_utf8(name.clone(), &bytes))?;
+        if let Some((what, help)) = recorded_as(&text) {
+            let what = format!("this file is {what}, not a script");
+            return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
         }
+        Ok(Self { notation: Notation::of_file(&name, &text), name, text })
     }
 
-    /// Returns the source with look-alikes of blanks and quotes replaced and invisible characters removed, in the lines
+    /// Returns the source with look-alikes of spaces and quotes replaced and invisible characters removed, in the lines
     /// that `is_meant` selects. Also returns these lines before that change. `None` if none of them has such a
     /// character.
     pub(super) fn as_typed(&self, is_meant: impl Fn(usize) -> bool) -> Option<(Self, LinesBeforeTyping<'_>)> {
@@ -112,12 +107,12 @@ impl LinesBeforeTyping<'_> {
     }
 }
 
-/// The place of a mistake that is about a whole file.
-const FIRST_LINE: SourceSpan = SourceSpan { line: 1, start: 0, end: 0 };
+/// The place of an error that is about a whole file.
+pub(super) const FIRST_LINE: SourceSpan = SourceSpan { line: 1, start: 0, end: 0 };
 
 /// Returns the report of a file that is no script. None of its lines is shown.
-fn no_script(name: String, mistake: Diagnostic) -> DiagnosticReport {
-    DiagnosticReport::gather(&Source::empty(name), vec![mistake])
+fn no_script(name: String, error: Diagnostic) -> DiagnosticReport {
+    DiagnosticReport::gather(&Source::empty(name), vec![error])
 }
 
 /// Returns what a file recorded by a run is, and the command that reads it. `None` if the text is no such file.
@@ -133,7 +128,7 @@ fn recorded_as(text: &str) -> Option<(&'static str, &'static str)> {
     }
 }
 
-/// Returns the mistake of a script that is longer than the limit. It points to the line that reaches the limit.
+/// Returns the error of a script that is longer than the limit. It points to the line that reaches the limit.
 fn too_long(name: String, bytes: &[u8]) -> DiagnosticReport {
     let kept = &bytes[..limits::SCRIPT_BYTES];
     let number = memchr::memchr_iter(b'\n', kept).count() + 1;
@@ -142,14 +137,14 @@ fn too_long(name: String, bytes: &[u8]) -> DiagnosticReport {
     let source = Source { name, notation: Notation::Lines, text };
     let place = SourceSpan { line: number, start: 0, end: 0 };
     let message = format!("the script is longer than {} bytes", limits::SCRIPT_BYTES);
-    // The mistake cannot give the length of the script, since nothing is read beyond the limit.
-    let mistake = Diagnostic::new(message, place)
+    // The error cannot give the length of the script, since nothing is read beyond the limit.
+    let error = Diagnostic::new(message, place)
         .label("the limit is reached on this line")
         .help(format!("split the script into files of at most {} bytes", limits::SCRIPT_BYTES));
-    DiagnosticReport::gather(&source, vec![mistake])
+    DiagnosticReport::gather(&source, vec![error])
 }
 
-/// Returns the mistakes of a script that is not UTF-8: the first invalid byte of each line.
+/// Returns the errors of a script that is not UTF-8: the first invalid byte of each line.
 fn not_utf8(name: String, bytes: &[u8]) -> DiagnosticReport {
     let mut diagnostics = Diagnostics::default();
     for (line, number) in bytes.split(|&byte| byte == b'\n').zip(1..) {

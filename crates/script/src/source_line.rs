@@ -1,7 +1,7 @@
 //! A line with its origin, which maps positions in the line to places in the script.
 //!
-//! A line is part of a script, or typed at the prompt or at a console by hand, or composed from the parts of a script
-//! in YAML. A composed line is parsed like any other, and its mistakes are shown at their places in the script.
+//! A line is part of a script, or typed at the prompt or at a standalone console, or composed from the parts of a
+//! script in YAML. A composed line is parsed like any other, and its errors are shown at their places in the script.
 //!
 //! Deliberately missing: the meaning of the words.
 
@@ -31,8 +31,8 @@ pub(super) enum LineOrigin<'t> {
     Prompt,
     /// The line was composed from the parts of a script in YAML.
     Mapped(&'t MappedLine),
-    /// The line was typed at the console of a node by hand.
-    ByHand,
+    /// The line was typed at the console of a standalone node.
+    Standalone,
 }
 
 impl<'t> SourceLine<'t> {
@@ -47,9 +47,9 @@ impl<'t> SourceLine<'t> {
         Self { number, text: &mapped.text, origin: LineOrigin::Mapped(mapped) }
     }
 
-    /// Returns whether the line was typed at a console by hand.
-    pub(super) fn is_by_hand(&self) -> bool {
-        matches!(self.origin, LineOrigin::ByHand)
+    /// Returns whether the line was typed at a standalone console.
+    pub(super) fn is_standalone(&self) -> bool {
+        matches!(self.origin, LineOrigin::Standalone)
     }
 
     /// Returns whether the line was typed at the prompt.
@@ -78,21 +78,23 @@ impl<'t> SourceLine<'t> {
     /// Returns the place of these bytes of the line in the script.
     pub(super) fn place(&self, range: Range<usize>) -> SourceSpan {
         match self.origin {
-            LineOrigin::Script | LineOrigin::Prompt | LineOrigin::ByHand => {
+            LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Standalone => {
                 SourceSpan { line: self.number, start: range.start, end: range.end }
             }
             LineOrigin::Mapped(mapped) => mapped.place(range),
         }
     }
 
-    /// Returns the end of the help for a mistake in `command`: its usage and an example, in the form that is valid
+    /// Returns the end of the help for an error in `command`: its usage and an example, in the form that is valid
     /// where this line comes from.
     pub(super) fn hint(&self, command: &CommandInfo, console: Option<ConsoleForm>) -> String {
         let (usage, example) = match (console, self.origin) {
             (None, LineOrigin::Mapped(mapped)) if mapped.is_typed_line => ("NODES: TEXT".to_owned(), "s1: put a 1"),
             (None, LineOrigin::Mapped(_)) => return hint_in_yaml(command),
-            (None, LineOrigin::Script | LineOrigin::Prompt | LineOrigin::ByHand) => (command.usage(), command.example),
-            (Some(console), LineOrigin::ByHand) => (command.usage_by_hand(console), console.example_by_hand()),
+            (None, LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Standalone) => {
+                (command.usage(), command.example)
+            }
+            (Some(console), LineOrigin::Standalone) => (command.usage_by_hand(console), console.example_by_hand()),
             (Some(console), LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Mapped(_)) => {
                 (command.usage_at(console, command.name), console.example)
             }
@@ -120,7 +122,7 @@ pub(super) struct MappedLine {
 }
 
 impl MappedLine {
-    /// Appends a word, after a blank if it is not the first one.
+    /// Appends a word, after a space if it is not the first one.
     pub(super) fn push(&mut self, text: &str, place: SourceSpan) {
         self.separate();
         self.glue(text, place);
@@ -133,14 +135,14 @@ impl MappedLine {
         self.glue(&json_string(text).replace('"', "'").replace(' ', "\\x20"), place);
     }
 
-    /// Appends a blank, unless the line is empty.
+    /// Appends a space, unless the line is empty.
     pub(super) fn separate(&mut self) {
         if !self.text.is_empty() {
             self.text.push(' ');
         }
     }
 
-    /// Appends a part without a blank before it.
+    /// Appends a part without a space before it.
     pub(super) fn glue(&mut self, text: &str, place: SourceSpan) {
         let start = self.text.len();
         self.text.push_str(text);
@@ -159,16 +161,13 @@ impl MappedLine {
     pub(super) fn place(&self, range: Range<usize>) -> SourceSpan {
         let begun_before = |at: usize| self.parts.partition_point(|(part, _)| part.start < at).saturating_sub(1);
         let mut first = begun_before(range.start + 1);
-        // The blank between two parts belongs to neither. A range that begins there is shown from the next part on.
+        // The space between two parts belongs to neither. A range that begins there is shown from the next part on.
         if !range.is_empty() && range.start >= self.parts[first].0.end && begun_before(range.end) > first {
             first += 1;
         }
         let (first, last) = (&self.parts[first], &self.parts[begun_before(range.end)]);
         let start = byte_in_script(first, range.start, first.1.start);
-        let end = match last.1.line == first.1.line {
-            true => byte_in_script(last, range.end, last.1.end),
-            false => first.1.end,
-        };
+        let end = if last.1.line == first.1.line { byte_in_script(last, range.end, last.1.end) } else { first.1.end };
         SourceSpan { line: first.1.line, start, end: if range.is_empty() { start } else { end.max(start) } }
     }
 }

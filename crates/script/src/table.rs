@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use splitbrain_core::base::input_text::typed;
 
-use crate::arguments::{ArgumentReader, Arguments};
+use crate::arguments::{ArgumentReader, Arguments, Name, parameter};
 use crate::command::{CommandInfo, ConsoleForm, Phase};
 use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
-use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::parameter::{Parameter, Syntax};
 use crate::quoting::quote_all;
 use crate::reference::{NodeReference, Role, SourceSpan};
 use crate::remarks::Remarks;
@@ -74,17 +74,12 @@ impl<A> Entry<A> {
     /// Returns the entry for a command of the type `C`. `info` describes everything but the parameters, which are those
     /// of `C`; `read` parses the arguments.
     #[must_use]
-    pub fn of<C: Arguments>(info: CommandInfo, read: fn(&mut ArgumentReader<'_>) -> Option<A>) -> Self {
-        let nested = info.nested.map(|_| Parameter {
-            name: "command",
-            place: ArgumentPosition::InOrder,
-            is_optional: false,
-            syntax: Syntax::Command,
-            usage: str::to_owned,
-            choices: Vec::new(),
-        });
-        let parameters = C::parameters().into_iter().chain(nested).collect();
-        Self { info: CommandInfo { parameters, ..info }, read }
+    pub fn of<C: Arguments>(mut info: CommandInfo, read: fn(&mut ArgumentReader<'_>) -> Option<A>) -> Self {
+        info.parameters = C::parameters();
+        if info.nested.is_some() {
+            info.parameters.push(Parameter { syntax: Syntax::Command, ..parameter::<Name>("command") });
+        }
+        Self { info, read }
     }
 }
 
@@ -140,7 +135,7 @@ impl<A> Table<A> {
     }
 }
 
-/// A script without mistakes.
+/// A script without errors.
 #[derive(Debug)]
 pub struct Script<A> {
     /// The path of the script, or `standard input`.
@@ -172,7 +167,7 @@ impl<A> Script<A> {
     }
 }
 
-/// A line of a script without mistakes: a command with its arguments.
+/// A line of a script without errors: a command with its arguments.
 ///
 /// A script may have ten million statements, so equal lines share their [`ParsedCommand`].
 pub struct Statement<A> {
@@ -243,7 +238,7 @@ impl<A> Statement<A> {
     }
 
     /// Changes the places of this statement and of those nested in it.
-    pub(super) fn change_places(&mut self, change: &impl Fn(SourceSpan) -> SourceSpan) {
+    pub fn change_places(&mut self, change: &dyn Fn(SourceSpan) -> SourceSpan) {
         self.place = change(self.place);
         if let Some(nested) = &mut self.nested {
             nested.change_places(change);

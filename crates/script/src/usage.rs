@@ -28,7 +28,7 @@ impl CommandInfo {
         usage
     }
 
-    /// Returns the usage line at a console by hand: `failLink [SRC] DEST`.
+    /// Returns the usage line at a standalone console: `failLink [SRC] DEST`.
     #[must_use]
     pub fn usage_by_hand(&self, console: ConsoleForm) -> String {
         self.usage_at(console, console.names[0])

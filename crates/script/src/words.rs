@@ -33,7 +33,7 @@ pub(super) fn command_name(line: &str, at: usize) -> Option<Word<'_>> {
     if rest.is_empty() || begins_comment(rest) {
         return None;
     }
-    // `!` is a whole name, even without a blank after it.
+    // `!` is a whole name, even without a space after it.
     if rest.starts_with(MUST_FAIL) {
         return Some(Word::at(start, MUST_FAIL));
     }
@@ -89,7 +89,7 @@ pub(super) enum WordForm {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WordError {
     /// `put (2, a, 1)`
-    BlankBeforeParenthesis,
+    SpaceBeforeParenthesis,
     /// `put(2, a, 1`
     MissingParenthesis,
     /// `put(2, a, 1) 4`
@@ -101,7 +101,7 @@ pub(super) enum WordError {
     /// `run "a`
     MissingQuote,
     /// `run "a"b`
-    MissingBlank,
+    MissingSpace,
     /// `run "\a"`
     UnknownEscape,
     /// `put 'a', 1`, `put a = 1` or `put it's 1` at a console: a mark that does not separate words, and is only allowed
@@ -129,7 +129,7 @@ pub(super) struct Words<'l> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// Blanks separate the words.
+    /// Spaces separate the words.
     Plain,
     /// Commas separate the words, in parentheses. The last token was the opening parenthesis or a word.
     List,
@@ -141,15 +141,15 @@ enum Form {
 
 impl<'l> Words<'l> {
     /// Returns the words after the name `head`. `parenthesis` is the meaning of a parenthesis that follows the name
-    /// after a blank.
+    /// after a space.
     pub(super) fn after(line: &'l str, head: &Word<'_>, parenthesis: SeparateParenthesis) -> Self {
         let end = head.range.end;
         let mut words = Self { line, at: end, form: Form::Plain, end, saw_ordinary_quote: false, error: None };
         let at_once = words.rest().starts_with('(');
-        words.skip_blanks();
+        words.skip_spaces();
         if words.rest().starts_with('(') && (at_once || parenthesis == SeparateParenthesis::Error) {
             if !at_once {
-                words.note(WordError::BlankBeforeParenthesis, words.at..words.at + 1);
+                words.note(WordError::SpaceBeforeParenthesis, words.at..words.at + 1);
             }
             words.at += 1;
             words.form = Form::List;
@@ -161,15 +161,15 @@ impl<'l> Words<'l> {
     pub(super) fn next(&mut self, form: WordForm) -> Option<Word<'l>> {
         match self.form {
             Form::Plain => {
-                self.skip_blanks();
-                (!self.at_end()).then(|| self.take(form))
+                self.skip_spaces();
+                if self.at_end() { None } else { Some(self.take(form)) }
             }
             Form::List | Form::ListAfterComma => self.next_listed(form),
             Form::Closed => None,
         }
     }
 
-    /// Returns whether blanks separate the words, and not commas in parentheses.
+    /// Returns whether spaces separate the words, and not commas in parentheses.
     pub(super) fn are_plain(&self) -> bool {
         self.form == Form::Plain
     }
@@ -183,7 +183,7 @@ impl<'l> Words<'l> {
     /// Returns the next word in parentheses, and skips the separator after it.
     fn next_listed(&mut self, form: WordForm) -> Option<Word<'l>> {
         loop {
-            self.skip_blanks();
+            self.skip_spaces();
             if self.at_end() {
                 self.note(WordError::MissingParenthesis, self.end..self.end);
                 self.form = Form::Closed;
@@ -200,10 +200,9 @@ impl<'l> Words<'l> {
             if !self.rest().starts_with(',') {
                 let word = self.take(form);
                 // An invalid literal takes the rest of the line and closes the list.
-                if self.form == Form::Closed {
-                    return Some(word);
+                if self.form != Form::Closed {
+                    self.take_separator();
                 }
-                self.take_separator();
                 return Some(word);
             }
             // A comma without a word before it: the word after it is returned all the same.
@@ -216,24 +215,23 @@ impl<'l> Words<'l> {
     /// Skips the comma or parenthesis that must follow a word in parentheses.
     fn take_separator(&mut self) {
         self.form = Form::List;
-        self.skip_blanks();
+        self.skip_spaces();
         if self.rest().starts_with(',') {
             self.at += 1;
             self.form = Form::ListAfterComma;
         } else if self.rest().starts_with(')') {
             self.close();
         } else if !self.at_end() {
-            let length = self.rest().find([' ', '\t', ',', ')']).unwrap_or(self.rest().len());
-            self.note(WordError::MissingComma, self.at..self.at + length);
+            self.note(WordError::MissingComma, self.at..self.at + self.word_length());
         }
     }
 
-    /// Skips the closing parenthesis. Only a comment may follow, after a blank.
+    /// Skips the closing parenthesis. Only a comment may follow, after a space.
     fn close(&mut self) {
         self.at += 1;
         self.form = Form::Closed;
         let after = self.at;
-        self.skip_blanks();
+        self.skip_spaces();
         let glued = self.at == after && !self.rest().is_empty();
         if glued || !self.at_end() {
             self.note(WordError::SurplusAfterParenthesis, self.at..self.line.trim_end_matches(SPACES).len());
@@ -255,25 +253,25 @@ impl<'l> Words<'l> {
         };
         // The rest of the word: all of it if it is plain, otherwise the characters that touch the closing quote or the
         // literal.
-        let glued = match self.rest().chars().next().filter(|_| value.is_some() && form == WordForm::Literal) {
-            None => self.word_length(),
-            Some(mark) => self.note_glued(mark, start),
+        let glued = match self.rest().chars().next() {
+            Some(mark) if value.is_some() && form == WordForm::Literal => self.note_glued(mark, start),
+            _ => self.word_length(),
         };
         if value.is_some() && form != WordForm::Literal && glued > 0 {
-            self.note(WordError::MissingBlank, self.at..self.at + glued);
+            self.note(WordError::MissingSpace, self.at..self.at + glued);
         }
         self.at += glued;
         self.end = self.at;
         Word { text: &self.line[start..self.at], range: start..self.at, value }
     }
 
-    /// Parses the literal that begins here, which may contain blanks, commas and parentheses. A word that is no literal
+    /// Parses the literal that begins here, which may contain spaces, commas and parentheses. A word that is no literal
     /// is a text, up to the first character that has a meaning in literals.
     fn take_literal(&mut self) -> Option<Value> {
         let start = self.at;
         let word = &self.rest()[..self.word_length()];
         let word = word.find(MARKS_OF_LITERALS).map_or(word, |end| &word[..end]).trim_end_matches(SEPARATORS);
-        // A typographic quote or a no-break space in a word is probably a mistake, and not part of the text.
+        // A typographic quote or a no-break space in a word is probably an error, and not part of the text.
         let may_be_text = !word.is_empty() && first_disguised(word).is_none();
         let (error, range) = match literal::read(self.rest()) {
             // A literal that is only the beginning of a word is none: `1a` is a text.
@@ -310,21 +308,18 @@ impl<'l> Words<'l> {
             return 0;
         }
         let is_in_word = MARKS_OF_LITERALS.contains(&mark) && !self.line[start..].starts_with(MARKS_OF_LITERALS);
-        match is_separator || is_in_word {
-            true => self.note(WordError::Mark(mark), here..here + mark.len_utf8()),
-            false => self.note(WordError::Literal(LiteralError::TrailingText), here..here + length),
+        if is_separator || is_in_word {
+            self.note(WordError::Mark(mark), here..here + mark.len_utf8());
+        } else {
+            self.note(WordError::Literal(LiteralError::TrailingText), here..here + length);
         }
         length
     }
 
     /// Returns the length of the word from here, in bytes.
     fn word_length(&self) -> usize {
-        let rest = self.rest();
-        match self.form {
-            Form::Plain => rest.find(SPACES),
-            Form::List | Form::ListAfterComma | Form::Closed => rest.find([' ', '\t', ',', ')']),
-        }
-        .unwrap_or(rest.len())
+        let end = if self.are_plain() { self.rest().find(SPACES) } else { self.rest().find([' ', '\t', ',', ')']) };
+        end.unwrap_or(self.rest().len())
     }
 
     /// Parses the JSON string that begins here.
@@ -338,14 +333,14 @@ impl<'l> Words<'l> {
     fn take_quoted(&mut self) -> String {
         let start = self.at;
         let mut text = String::new();
-        let mut letters = self.line[start + 1..].char_indices().map(|(at, letter)| (start + 1 + at, letter));
-        while let Some((at, letter)) = letters.next() {
-            match letter {
+        let mut characters = self.line[start + 1..].char_indices().map(|(at, c)| (start + 1 + at, c));
+        while let Some((at, c)) = characters.next() {
+            match c {
                 '"' => {
                     self.at = at + 1;
                     return text;
                 }
-                '\\' => match letters.next() {
+                '\\' => match characters.next() {
                     Some((_, escaped @ ('"' | '\\'))) => text.push(escaped),
                     Some((after, other)) => self.note(WordError::UnknownEscape, at..after + other.len_utf8()),
                     // A backslash at the end of the line: the missing quote is reported below.
@@ -365,7 +360,7 @@ impl<'l> Words<'l> {
         self.rest().is_empty() || begins_comment(self.rest())
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_spaces(&mut self) {
         self.at = self.line.len() - self.rest().trim_start_matches(SPACES).len();
     }
 
@@ -379,12 +374,12 @@ impl<'l> Words<'l> {
     }
 }
 
-/// The meaning of a parenthesis that follows the command's name after a blank.
+/// The meaning of a parenthesis that follows the command's name after a space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SeparateParenthesis {
     /// The parenthesis begins a word, since a key or value may begin with one.
     Word,
-    /// The parenthesis begins the list of arguments, and the blank before it is an error.
+    /// The parenthesis begins the list of arguments, and the space before it is an error.
     Error,
 }
 
@@ -397,9 +392,11 @@ const MARKS_OF_LITERALS: [char; 9] = ['\'', '"', ',', '(', ')', '[', ']', '{', '
 pub(super) fn is_in_parentheses(text: &str) -> bool {
     let text = text.trim_start_matches(SPACES);
     let (mut at, mut depth) = (0, 0_usize);
-    while let Some(letter) = text[at..].chars().next().filter(|_| text.starts_with('(')) {
-        let mut length = letter.len_utf8();
-        match letter {
+    while text.starts_with('(')
+        && let Some(c) = text[at..].chars().next()
+    {
+        let mut length = c.len_utf8();
+        match c {
             '\'' | '"' => match literal::read(&text[at..]) {
                 // Parentheses in quotes do not count.
                 Ok((_, quoted)) => length = quoted,
@@ -422,15 +419,15 @@ pub(super) fn is_in_parentheses(text: &str) -> bool {
 /// these.
 pub(super) fn command_separator(line: &str) -> Option<Range<usize>> {
     let (mut quote, mut before) = (None, ' ');
-    for (at, letter) in line.char_indices() {
+    for (at, c) in line.char_indices() {
         // A quote only opens a text at the beginning of a word: `it's` has none.
         let begins_word = [' ', '\t', '(', ',', '[', '{', ':'].contains(&before);
-        before = letter;
+        before = c;
         match quote {
-            Some(open) if letter == open => quote = None,
+            Some(open) if c == open => quote = None,
             Some(_) => {}
             None if begins_word && begins_comment(&line[at..]) => return None,
-            None if begins_word && ['"', '\''].contains(&letter) => quote = Some(letter),
+            None if begins_word && ['"', '\''].contains(&c) => quote = Some(c),
             None => {
                 if let Some(mark) = [";", "&&"].into_iter().find(|mark| line[at..].starts_with(mark)) {
                     return Some(at..at + mark.len());

@@ -71,7 +71,6 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     })
 }
 
-
 /// Saves the script of each group. The report is still worth printing if that fails.
 fn save_scripts(report: &mut CrashReport, arguments: &CrashesArguments) {
     let stem = match arguments.script.file_stem() {
@@ -106,9 +105,9 @@ impl CrashProgress {
                     // After one point there is no rate, and the conversion of the quotient fails.
                     let each = now.saturating_sub(begun).as_secs_f64() / (done - 1) as f64;
                     let left = Duration::try_from_secs_f64(each * (points - done) as f64).ok();
-let mut parts = vec![format!("{done} of {points} crash points"), format!("failed: {failed}")];
-parts.extend(left.map(|left| format!("about {} left", in_words(left))));
-parts
+                    let mut parts = vec![format!("{done} of {points} crash points"), format!("failed: {failed}")];
+                    parts.extend(left.map(|left| format!("about {} left", in_words(left))));
+                    parts
                 });
             }
         }

@@ -5,10 +5,7 @@ use std::path::Path;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict, limits};
-use splitbrain_explore::{
-    Campaign, SearchError, FaultKinds, ProgramSchedule, SearchSubject,
-    SearchedPart, SeedRange,
-};
+use splitbrain_explore::{Campaign, FaultKinds, ProgramSchedule, SearchError, SearchSubject, SearchedPart, SeedRange};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_sim::experiment::{Script, check, parse_checked};
@@ -86,7 +83,6 @@ impl From<SearchError> for Failure {
     }
 }
 
-
 /// Warns of options without an effect, and of a script that judges nothing.
 fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
     if arguments.guided {
@@ -162,12 +158,10 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
             .option("--servers", servers.to_string())
             .option("--workload", workload),
     };
-let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
-explore.optional("--faults", arguments.faults_value())
-        .optional(
-            "--step-limit",
-            step_limit.map(|it| it.to_string()),
-        )
+    let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
+    explore
+        .optional("--faults", arguments.faults_value())
+        .optional("--step-limit", step_limit.map(|it| it.to_string()))
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
         .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))
         .to_string()

@@ -66,7 +66,7 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
     let show = ShellCommand::new("master show").optional("--plant", *plant).path(path);
     // `master` runs the correct servers, which pass the script of a planted bug.
     let repeat = format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
-let repeat = if plant.is_none() { repeat.as_str() } else { "" };
+    let repeat = if plant.is_none() { repeat.as_str() } else { "" };
     // The evidence of an impossible answer names the command that shows what led to it.
     let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
     format!("{}saved: {}\n{repeat}show: {show}\n\n", body(&text), shell_word(path))

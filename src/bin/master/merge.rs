@@ -15,8 +15,8 @@ use crate::findings::{check_out, print_report, verdict_of};
 /// The extension of files with results.
 const EXTENSION: &str = "json";
 
-/// Merges the results in a directory. Also saves the found scripts, because another machine may have saved them on its own
-/// disk.
+/// Merges the results in a directory. Also saves the found scripts, because another machine may have saved them on its
+/// own disk.
 pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
     let directory = &arguments.results;
@@ -54,7 +54,7 @@ fn read_results(directory: &Path) -> Result<Vec<(String, String)>, Failure> {
         );
         return Err(Failure::Mistake(text));
     }
-let unreadable = |path: &Path, source| SystemError { attempt: format!("read {}", path.display()), source };
+    let unreadable = |path: &Path, source| SystemError { attempt: format!("read {}", path.display()), source };
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, error))? {
         let path = entry.map_err(|error| unreadable(directory, error))?.path();

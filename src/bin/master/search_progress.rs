@@ -78,25 +78,23 @@ impl SearchProgress {
         Self { line: ProgressLine::begin(), seeds, limit: limit.map(Duration::from_secs), counts: Mutex::default() }
     }
 
-/// Counts an event of the search, or prints it.
-pub fn show(&self, event: CampaignEvent<'_>) {
-let mut counts = self.counts.lock().expect("no thread panics with it");
-match event {
-CampaignEvent::Tried(outcome, states) => {
-counts.schedules += 1;
-counts.found += u64::from(outcome.failure.is_some());
-counts.states = states;
-}
-CampaignEvent::Attempt => counts.attempts += 1,
-CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
-return tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
-}
-CampaignEvent::Warning(text) => return tell(format_args!("warning: {text}")),
-}
+    /// Counts an event of the search, or prints it.
+    pub fn show(&self, event: CampaignEvent<'_>) {
+        let mut counts = self.counts.lock().expect("no thread panics with it");
+        match event {
+            CampaignEvent::Tried(outcome, states) => {
+                counts.schedules += 1;
+                counts.found += u64::from(outcome.failure.is_some());
+                counts.states = states;
+            }
+            CampaignEvent::Attempt => counts.attempts += 1,
+            CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
+                return tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
+            }
+            CampaignEvent::Warning(text) => return tell(format_args!("warning: {text}")),
+        }
         self.line.update(|now| self.parts(&counts, now));
     }
-
-
 
     fn parts(&self, counts: &Counts, now: Duration) -> Vec<String> {
         let Counts { schedules, found, states, attempts } = counts;

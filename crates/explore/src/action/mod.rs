@@ -71,7 +71,6 @@ impl PartialEq for UserCommand {
     }
 }
 
-
 impl Action {
     /// The line that heals all network faults.
     pub const RESET_NETWORK: Self = Self::Link(LinkAction::Reset);
@@ -89,20 +88,20 @@ impl Action {
     pub fn command(&self) -> &str {
         match self {
             Self::Seed(_) => "seed",
-Self::Cluster(_) => "cluster",
-Self::Nodes(_) => "nodes",
-Self::Workload(_) => "workload",
-Self::Stall(_) => "stall",
-Self::BeginPeriod | Self::EndPeriod => "nemesis",
+            Self::Cluster(_) => "cluster",
+            Self::Nodes(_) => "nodes",
+            Self::Workload(_) => "workload",
+            Self::Stall(_) => "stall",
+            Self::BeginPeriod | Self::EndPeriod => "nemesis",
             Self::Wait(_) => "wait",
             Self::Operation(KeyOperation { async_id: Some(_), .. }) => "async",
-Self::Operation(operation) => operation.request.command(),
-Self::Join(..) => "joinClient",
-Self::Connect(..) => "createConnection",
+            Self::Operation(operation) => operation.request.command(),
+            Self::Join(..) => "joinClient",
+            Self::Connect(..) => "createConnection",
             Self::Link(action) => action.command(),
             Self::Server(action) => action.command(),
             Self::Verify(_) | Self::VerifyAll => "verify",
-Self::Stabilize => "stabilize",
+            Self::Stabilize => "stabilize",
             Self::User(user) => user.statement.typed_name,
         }
     }
@@ -146,7 +145,7 @@ Self::Stabilize => "stabilize",
 impl Display for Action {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let command = self.command();
-match self {
+        match self {
             Self::Seed(seed) => write!(f, "{command} {seed}"),
             Self::Cluster(ClusterSetup { servers, clients, protocol, reads_by_index, lacks_prevotes }) => {
                 write!(f, "{command} servers={servers}")?;
@@ -169,8 +168,8 @@ match self {
             Self::Link(action) => action.fmt(f),
             Self::Server(action) => action.fmt(f),
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
-Self::VerifyAll => write!(f, "{command} all"),
-Self::Stabilize => f.write_str(command),
+            Self::VerifyAll => write!(f, "{command} all"),
+            Self::Stabilize => f.write_str(command),
             Self::User(user) => f.write_str(&user.statement.canonical()),
         }
     }
@@ -186,7 +185,6 @@ pub fn total_wait<'a>(actions: impl IntoIterator<Item = &'a Action>) -> Option<S
     actions.into_iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time)
 }
 
-
 /// `cluster servers=3 clients=2 protocol=raft reads=index prevote=off`
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSetup {
@@ -198,7 +196,6 @@ pub struct ClusterSetup {
     pub lacks_prevotes: bool,
 }
 
-
 /// `workload lin-kv rate=20 time=16s clients=9`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WorkloadSetup {
@@ -209,12 +206,9 @@ pub struct WorkloadSetup {
     pub clients: Option<u32>,
 }
 
-
-
 fn write_option(f: &mut Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {
     value.map_or(Ok(()), |value| write!(f, " {key}={value}"))
 }
-
 
 /// An operation of a client on one key: `put c1 x v7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -234,9 +228,6 @@ pub enum KeyRequest {
     Cas { from: u64, to: u64 },
 }
 
-
-
-
 impl KeyRequest {
     fn command(self) -> &'static str {
         match self {
@@ -249,8 +240,10 @@ impl KeyRequest {
 
 impl Display for KeyOperation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if let Some(id) = self.async_id { write!(f, "async o{id} = ")?; }
-write!(f, "{} {} {}", self.request.command(), self.client, self.key)?;
+        if let Some(id) = self.async_id {
+            write!(f, "async o{id} = ")?;
+        }
+        write!(f, "{} {} {}", self.request.command(), self.client, self.key)?;
         match self.request {
             KeyRequest::Get => Ok(()),
             KeyRequest::Put(value) => write!(f, " v{value}"),
@@ -258,11 +251,6 @@ write!(f, "{} {} {}", self.request.command(), self.client, self.key)?;
         }
     }
 }
-
-
-
-
-
 
 impl From<LinkAction> for Action {
     fn from(action: LinkAction) -> Self {
@@ -275,4 +263,3 @@ impl From<ServerAction> for Action {
         Self::Server(action)
     }
 }
-

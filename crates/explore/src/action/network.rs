@@ -90,7 +90,7 @@ impl Display for LinkAction {
             Self::DropNext(messages) | Self::HoldNext(messages) => write!(f, " next 1 {messages}"),
             Self::DeliverNext { count, messages } => write!(f, " next {count} {messages}"),
             Self::DuplicateNext { messages, lag: None } => write!(f, " next 1 {messages} 100%"),
-Self::DuplicateNext { messages, lag: Some(lag) } => write!(f, " next 1 {messages} 100% after {lag}"),
+            Self::DuplicateNext { messages, lag: Some(lag) } => write!(f, " next 1 {messages} 100% after {lag}"),
             Self::Loss { percent } | Self::Duplicate { percent, lag: None } => write!(f, " * * {percent}%"),
             Self::Duplicate { percent, lag: Some(lag) } => write!(f, " * * {percent}% after {lag}"),
             Self::Delay { nodes, delay, jitter } => {
@@ -120,7 +120,9 @@ impl From<SelectedLinks> for SelectedMessages {
 
 impl Display for SelectedMessages {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if let Some(kind) = &self.kind { write!(f, "{kind} ")?; }
+        if let Some(kind) = &self.kind {
+            write!(f, "{kind} ")?;
+        }
         self.links.fmt(f)
     }
 }
@@ -164,7 +166,6 @@ impl From<NodeName> for SelectedNodes {
     }
 }
 
-
 impl From<Vec<NodeName>> for SelectedNodes {
     fn from(nodes: Vec<NodeName>) -> Self {
         Self::Only(nodes)
@@ -180,4 +181,3 @@ impl Display for SelectedNodes {
         Ok(())
     }
 }
-

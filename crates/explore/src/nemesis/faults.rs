@@ -42,7 +42,7 @@ impl From<Aim> for SelectedMessages {
 }
 
 fn one_or_all(node: Option<NodeName>) -> SelectedNodes {
- node.map_or(SelectedNodes::All, SelectedNodes::from)
+    node.map_or(SelectedNodes::All, SelectedNodes::from)
 }
 
 /// Draws the messages that a fault aims at.
@@ -70,7 +70,7 @@ fn like_focus(testbed: &mut Testbed<'_>) -> Aim {
 fn any_type(testbed: &mut Testbed<'_>) -> Aim {
     let (from, types) = (testbed.draw_target_server(), testbed.traffic.types());
     let kind = if types > 0 { Some(testbed.dice.index(types)) } else { None };
-let to = testbed.other_server(from);
+    let to = testbed.other_server(from);
     around_link(testbed, kind, from, to)
 }
 
@@ -123,8 +123,10 @@ pub fn partition(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 }
 
 pub(super) fn heal_active_faults(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-for heal in std::mem::take(&mut testbed.pending_heals) { testbed.perform(heal)?; }
-Ok(())
+    for heal in std::mem::take(&mut testbed.pending_heals) {
+        testbed.perform(heal)?;
+    }
+    Ok(())
 }
 
 fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), RunEnd> {
@@ -250,7 +252,7 @@ pub fn crash_within_step(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let trigger = match kind {
         Some(kind) if !testbed.dice.one_in(3) => {
             let to = one_or_all(to.filter(|to| *to != server));
-CrashTrigger::Sends { kind, to, is_before: testbed.dice.one_in(4) }
+            CrashTrigger::Sends { kind, to, is_before: testbed.dice.one_in(4) }
         }
         Some(_) | None => CrashTrigger::AfterOutputs(1 + testbed.dice.below(4)),
     };
@@ -297,9 +299,9 @@ pub fn wipe_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     }
     let lost = testbed.servers_with(SimulatedCluster::has_damaged_disk);
     let server = lost.first().copied().unwrap_or_else(|| testbed.draw_target_server());
-testbed.perform(ServerAction::Crash(server.into()))?;
-testbed.perform(ServerAction::Disk(server.into(), DiskFault::Wipe))?;
-testbed.perform(ServerAction::Restart(server.into()))
+    testbed.perform(ServerAction::Crash(server.into()))?;
+    testbed.perform(ServerAction::Disk(server.into(), DiskFault::Wipe))?;
+    testbed.perform(ServerAction::Restart(server.into()))
 }
 
 pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -309,7 +311,7 @@ pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     // A server that has just started knows no leader, and need not wait until it misses one.
     if testbed.dice.one_in(3) && testbed.draws(Crashes) {
         testbed.perform(ServerAction::Crash(server.into()))?;
-testbed.perform(ServerAction::Restart(server.into()))?;
+        testbed.perform(ServerAction::Restart(server.into()))?;
     }
     testbed.perform(ServerAction::Nominate(server))
 }

@@ -9,7 +9,9 @@ use splitbrain_core::fault::DiskFault;
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_sim::cluster::{InMemory, Interruption, SimulatedCluster};
 
-use crate::action::{Action, ClusterSetup, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction};
+use crate::action::{
+    Action, ClusterSetup, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction,
+};
 use crate::nemesis::Nemesis;
 use crate::nemesis::faults::{FAST_CLOCK, heal_active_faults};
 use crate::nemesis::table::{FaultKinds, faults_for};
@@ -34,7 +36,6 @@ pub(crate) fn draw_cluster(protocol: &Protocol, seed: u64) -> ClusterSetup {
     }
 }
 
-
 /// Executes the random schedule of a seed with servers in memory.
 #[must_use]
 pub fn draw_schedule(
@@ -58,11 +59,11 @@ pub fn script_of_seed(protocol: &'static Protocol, seed: u64) -> String {
 fn drive(run: &mut LiveRun, servers: ServersUnderTest, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
     let ServersUnderTest { protocol, switches, .. } = servers;
     let setup = draw_cluster(protocol, seed);
-let has_consensus = protocol.consistency == Consistency::Consensus;
-let has_prevotes = has_consensus && !setup.lacks_prevotes;
+    let has_consensus = protocol.consistency == Consistency::Consensus;
+    let has_prevotes = has_consensus && !setup.lacks_prevotes;
     let mut dice = Dice::new(Draw::of(seed).named("faults"));
     let start = Action::Cluster(setup);
-let (servers, clients) = start.joined_nodes().into_iter().partition(|node| node.is_server());
+    let (servers, clients) = start.joined_nodes().into_iter().partition(|node| node.is_server());
     run.announce([&start, &Action::VerifyAll])?;
     run.perform(start)?;
     // Short schedules make short scripts, and long ones reach more.
@@ -113,21 +114,23 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         (SimulatedCluster::has_disk_fault, ServerAction::Disk(SelectedNodes::All, DiskFault::Heal)),
         (SimulatedCluster::is_paused, ServerAction::Resume(SelectedNodes::All)),
     ];
-for (has_fault, heal) in for_all_servers { if !testbed.servers_with(has_fault).is_empty() { testbed.pending_heals.push(heal.into()); } }
-heal_active_faults(testbed)?;
+    for (has_fault, heal) in for_all_servers {
+        if !testbed.servers_with(has_fault).is_empty() {
+            testbed.pending_heals.push(heal.into());
+        }
+    }
+    heal_active_faults(testbed)?;
     if testbed.servers_with(SimulatedCluster::is_alive) != testbed.target.servers {
         testbed.perform(ServerAction::Restart(SelectedNodes::All))?;
     }
     let ClusterShape { clients, servers, .. } = &testbed.target;
-for (&client, &server) in clients.iter().zip(servers.iter().cycle())
-    {
+    for (&client, &server) in clients.iter().zip(servers.iter().cycle()) {
         if !testbed.run.runner.has_server(client) {
             testbed.run.perform(Action::Join(client, server))?;
         }
     }
     testbed.perform(Action::Wait(Span::seconds(1)))
 }
-
 
 /// Cuts off all messages to the leader, and lets its clock run fast. The leader still sends, and becomes a candidate
 /// before the other servers do. Its term may become the greatest, but the majority must make progress without it.

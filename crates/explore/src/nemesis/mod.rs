@@ -136,7 +136,7 @@ impl<'r> Nemesis<'r> {
     pub fn await_cue(&mut self, longest: Span) -> Result<(), RunEnd> {
         self.alive = self.testbed.servers_with(SimulatedCluster::is_alive);
         let answers = if self.testbed.dice.one_in(2) { self.held_answers() } else { Vec::new() };
-let questions = answers.into_iter().map(|(answer, question)| (answer.to, question)).collect();
+        let questions = answers.into_iter().map(|(answer, question)| (answer.to, question)).collect();
         let Testbed { run, timeout, traffic, dice, .. } = &mut self.testbed;
         // Servers notice a fault after one or two timeouts.
         let (timeout, reaction) = (*timeout, timeout.times(3));

@@ -95,8 +95,7 @@ impl OperationWriter {
 /// Without consensus a client may also get a further server, and then chooses among its servers.
 fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) -> Result<(), RunEnd> {
     let is_further = !testbed.target.has_consensus && testbed.dice.one_in(4);
-    let action =
-        if is_further { Action::Connect(client, server) } else { Action::Join(client, server) };
+    let action = if is_further { Action::Connect(client, server) } else { Action::Join(client, server) };
     if testbed.cluster().is_alive(server) { testbed.perform(action) } else { Ok(()) }
 }
 
@@ -104,7 +103,6 @@ fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) ->
 fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_digest = |cluster: &SimulatedCluster, server| cluster.digest(server).is_some();
     let has_only_cuts = testbed.pending_heals.iter().all(|heal| matches!(heal, Action::Link(LinkAction::Mend(_))));
-    let must_agree =
-        testbed.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
+    let must_agree = testbed.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
     if has_only_cuts && must_agree { testbed.run.perform_without_judgment(Action::Stabilize) } else { Ok(()) }
 }

@@ -46,7 +46,7 @@ impl ProgramSchedule {
         let start = start_servers(servers, networked_program(&script.statements).is_some());
         // Each seed draws its own rate and clients.
         let time = DEFAULT_FAULT_TIME + RECOVERY_TIME;
-let workload = WorkloadSetup { name: workload.to_owned(), rate: 1, time, clients: None };
+        let workload = WorkloadSetup { name: workload.to_owned(), rate: 1, time, clients: None };
         let mut plan = Plan::compile(&script);
         plan.lines.extend([start, Action::Workload(workload)].map(PlanLine::user));
         Self::new(plan, kinds)
@@ -70,7 +70,7 @@ let workload = WorkloadSetup { name: workload.to_owned(), rate: 1, time, clients
         // Other scripts keep the schedules that their seeds have always had.
         let has_client_hosts = has_packets && (plan.has_periods() || client_programs(&statements).next().is_some());
         let client_hosts = if has_client_hosts { clients } else { Vec::new() };
-let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape::default() };
+        let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape::default() };
         kinds.check(&plan, &cluster)?;
         Ok(Self { plan, cluster, kinds })
     }
@@ -189,11 +189,13 @@ let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape:
             run.runner.expect_disk_faults(false);
         }
         run.perform_lines(&plan.lines[..plan.first_slot().position])?;
-let obstacle = self.obstacle_to_power_loss(run);
-run.supports_power_loss = obstacle.is_none();
-if let Some(obstacle) = obstacle && self.kinds.contains(&POWER) {
-return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
-}
+        let obstacle = self.obstacle_to_power_loss(run);
+        run.supports_power_loss = obstacle.is_none();
+        if let Some(obstacle) = obstacle
+            && self.kinds.contains(&POWER)
+        {
+            return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
+        }
         if !self.kinds.has_only_stalls() {
             run.early_judgments = run.runner.judgments();
         }
@@ -217,7 +219,7 @@ return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` 
 
 /// Programs that use the node protocol expect Maelstrom's names.
 fn start_servers(servers: u32, has_packets: bool) -> Action {
- if has_packets { Action::Cluster(ClusterSetup { servers, ..Default::default() }) } else { Action::Nodes(servers) }
+    if has_packets { Action::Cluster(ClusterSetup { servers, ..Default::default() }) } else { Action::Nodes(servers) }
 }
 
 /// Executes a plan from its first window on, with the faults that the nemesis chooses.
@@ -301,8 +303,8 @@ fn check_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
 #[cfg(test)]
 mod tests {
     use super::*;
-use crate::action::SelectedNodes;
-use crate::action::tests::on;
+    use crate::action::SelectedNodes;
+    use crate::action::tests::on;
     use crate::run::live::parse_schedule;
 
     /// Returns the lines at which a server need not become ready.

@@ -161,7 +161,7 @@ fn obstacle_to_stalls(plan: &Plan, _: &ClusterShape) -> Option<&'static str> {
 /// Returns the faults for a cluster, with their weights. `kinds` selects those of a program.
 pub fn faults_for(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<(u64, Fault)> {
     let is_selected = |row: &FaultRow| match cluster.machines {
- None => row.kind.is_some_and(|kind| kinds.contains(kind)),
+        None => row.kind.is_some_and(|kind| kinds.contains(kind)),
         Some(switches) => row.switches.iter().any(|switch| switches.draws(*switch)),
     };
     let rows = FAULTS.iter().filter(|row| is_selected(row) && (row.applies_to)(cluster));

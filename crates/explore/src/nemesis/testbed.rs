@@ -35,7 +35,6 @@ pub struct ClusterShape {
     pub can_lose_power: bool,
 }
 
-
 /// A run, with the RNG that chooses its next actions.
 pub struct Testbed<'r> {
     pub run: &'r mut LiveRun,
@@ -132,7 +131,7 @@ impl<'r> Testbed<'r> {
         let ClusterShape { servers, clients, client_hosts, .. } = &self.target;
         let is_named = |node: &NodeName| [servers, clients, client_hosts].iter().any(|nodes| nodes.contains(node));
         let messages = messages.filter(|it| it.from != it.to && is_named(&it.from) && is_named(&it.to));
-messages.filter_map(|message| self.traffic.header(message)).collect()
+        messages.filter_map(|message| self.traffic.header(message)).collect()
     }
 
     /// Draws the message that the next command is about.
@@ -184,7 +183,6 @@ messages.filter_map(|message| self.traffic.header(message)).collect()
         let deposed = outdated.iter().copied().find(|server| status(server).role == Some(ServerRole::Leader));
         deposed.or_else(|| self.dice.any_of(&outdated))
     }
-
 
     pub fn servers_with(&self, is_meant: impl Fn(&SimulatedCluster, NodeName) -> bool) -> Vec<NodeName> {
         self.target.servers.iter().copied().filter(|server| is_meant(self.cluster(), *server)).collect()

@@ -1,8 +1,8 @@
 //! A script as a value: typed lines with their origin, and the windows in which a search may add faults.
 //!
 //! A user's script is compiled once. Searches, shrinkers and `master crashes` then edit copies of its plan. A plan is
-//! executed through the text that it prints. So a saved script repeats its run, and the parser rejects a shrunk plan that
-//! names a node which no longer joins.
+//! executed through the text that it prints. So a saved script repeats its run, and the parser rejects a shrunk plan
+//! that names a node which no longer joins.
 
 pub mod recovery;
 #[cfg(test)]
@@ -72,20 +72,20 @@ impl PlanLine {
     /// Returns the option `threads` of a `run` line.
     pub(crate) fn threads(&self) -> Option<ThreadMode> {
         let Action::User(UserCommand { spec: Some(spec), .. }) = &self.action else { return None };
-Some(if spec.options.threads.as_ref()?.is_random { ThreadMode::Random } else { ThreadMode::Scripted })
+        Some(if spec.options.threads.as_ref()?.is_random { ThreadMode::Random } else { ThreadMode::Scripted })
     }
 
     fn set_threads(&mut self, mode: ThreadMode) {
         let mut statement = self.statement().expect("a `run` line").clone();
-set_threads(&mut statement, mode);
-*self = statement.into();
-}
+        set_threads(&mut statement, mode);
+        *self = statement.into();
+    }
 }
 
 impl From<Statement> for PlanLine {
-fn from(statement: Statement) -> Self {
-Self::user(Action::User(UserCommand { spec: statement.action.node_spec().map(Arc::new), statement }))
-}
+    fn from(statement: Statement) -> Self {
+        Self::user(Action::User(UserCommand { spec: statement.action.node_spec().map(Arc::new), statement }))
+    }
 }
 
 impl Plan {
@@ -117,7 +117,6 @@ impl Plan {
         self.lines.iter().map(|line| &line.action)
     }
 
-
     /// Returns whether the search has added a `nominate`.
     #[must_use]
     pub fn has_nomination(&self) -> bool {
@@ -135,7 +134,8 @@ impl Plan {
     /// Replaces the generated line that has the same command.
     pub(crate) fn replace_setup(&mut self, setup: &Action) {
         for line in &mut self.lines {
-            if discriminant(&line.action) == discriminant(setup) { line.action.clone_from(setup);
+            if discriminant(&line.action) == discriminant(setup) {
+                line.action.clone_from(setup);
             }
         }
     }

@@ -76,28 +76,28 @@ impl StoppedServers {
 
 #[cfg(test)]
 mod tests {
-use splitbrain_core::base::Span;
+    use splitbrain_core::base::Span;
 
-use super::*;
-use crate::action::CrashTrigger;
-use crate::action::tests::{on, servers, wait_ms};
-use crate::plan::Plan;
+    use super::*;
+    use crate::action::CrashTrigger;
+    use crate::action::tests::{on, servers, wait_ms};
+    use crate::plan::Plan;
 
-fn recovery(faults: &[Action]) -> String {
-let window: Vec<_> = faults.iter().cloned().map(PlanLine::fault).collect();
-Plan::from_iter(recovery_lines(&window, false)).to_string()
+    fn recovery(faults: &[Action]) -> String {
+        let window: Vec<_> = faults.iter().cloned().map(PlanLine::fault).collect();
+        Plan::from_iter(recovery_lines(&window, false)).to_string()
     }
 
     #[test]
     fn a_script_ends_with_running_servers_whichever_lines_shrinking_has_removed() {
-use ServerAction::*;
-let disk = |fault| Disk(servers(&[1]), fault).into();
-let doom = || CrashAt(NodeName::server(1), CrashTrigger::AfterCalls(2)).into();
-assert_eq!(recovery(&[disk(DiskFault::Torn), on(Crash, 1), on(Restart, 1)]), "");
-let slow = disk(DiskFault::Slow { by: Span(1) });
-assert_eq!(recovery(&[slow, Crash(SelectedNodes::All).into(), on(Restart, 1)]), "disk all heal\nrestart all\n");
-assert_eq!(recovery(&[doom(), on(Restart, 1)]), "crash all off\nrestart all\n");
-assert_eq!(recovery(&[on(Kill, 1), on(RestartWithoutWait, 1)]), "restart all\n");
-assert_eq!(recovery(&[doom(), wait_ms(1), on(CancelCrash, 1)]), "restart all\n");
+        use ServerAction::*;
+        let disk = |fault| Disk(servers(&[1]), fault).into();
+        let doom = || CrashAt(NodeName::server(1), CrashTrigger::AfterCalls(2)).into();
+        assert_eq!(recovery(&[disk(DiskFault::Torn), on(Crash, 1), on(Restart, 1)]), "");
+        let slow = disk(DiskFault::Slow { by: Span(1) });
+        assert_eq!(recovery(&[slow, Crash(SelectedNodes::All).into(), on(Restart, 1)]), "disk all heal\nrestart all\n");
+        assert_eq!(recovery(&[doom(), on(Restart, 1)]), "crash all off\nrestart all\n");
+        assert_eq!(recovery(&[on(Kill, 1), on(RestartWithoutWait, 1)]), "restart all\n");
+        assert_eq!(recovery(&[doom(), wait_ms(1), on(CancelCrash, 1)]), "restart all\n");
     }
 }

@@ -74,7 +74,8 @@ fn a_wait_after_the_recovery_is_no_fault() {
 #[test]
 fn each_period_heals_its_own_faults() {
     assert_eq!(
-        filled("nemesis for 1s\nnemesis for 3s\n", &[(3, vec![on(Kill, 1)]), (5, vec![wait_ms(4_000), on(Pause, 2)])]).to_string(),
+        filled("nemesis for 1s\nnemesis for 3s\n", &[(3, vec![on(Kill, 1)]), (5, vec![wait_ms(4_000), on(Pause, 2)])])
+            .to_string(),
         format!(
             "seed 1\n{CLUSTER}nemesis begin\nkill s1\nwait 1s\nnetwork reset\nrestart all\nnemesis end\n\
              nemesis begin\nwait 4s\npause s2\nnetwork reset\nresume all\nnemesis end\n"

@@ -135,7 +135,7 @@ impl Plan {
     /// Returns the user's statements before the first period, or all of them if there is none.
     pub(crate) fn statements_before_periods(&self) -> Vec<Statement> {
         let end = if self.has_periods() { self.first_slot().position } else { self.lines.len() };
-self.lines[..end].iter().filter_map(PlanLine::statement).cloned().collect()
+        self.lines[..end].iter().filter_map(PlanLine::statement).cloned().collect()
     }
 
     /// Returns whether a check at or after the line with this index can fail a run.

@@ -43,7 +43,11 @@ struct BuggyNodes<B> {
 impl<B: NodeBug> BuggyNodes<B> {
     fn change_files(files: &NodeFiles) -> Result<(), SystemError> {
         match files {
-            NodeFiles::Memory(folder) => folder.with(|files| for bytes in files.values_mut() { B::change_file(bytes); }),
+            NodeFiles::Memory(folder) => folder.with(|files| {
+                for bytes in files.values_mut() {
+                    B::change_file(bytes);
+                }
+            }),
             NodeFiles::Folder(folder) => {
                 for name in files.names()? {
                     let path = folder.join(name);

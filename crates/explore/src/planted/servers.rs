@@ -118,10 +118,10 @@ pub(super) struct HidesRefusals;
 
 impl Bug for HidesRefusals {
     fn alter(&mut self, output: Output) -> Option<Output> {
-let Output::Send { to, payload: Payload::Response(answer) } = &output else { return Some(output) };
-let Response::Error(error) = &answer.response else { return Some(output) };
-let written = WriteOk { in_reply_to: error.in_reply_to, stamp: None };
-Some(Output::Send { to: *to, payload: Payload::answer(answer.session, Response::Write(written)) })
+        let Output::Send { to, payload: Payload::Response(answer) } = &output else { return Some(output) };
+        let Response::Error(error) = &answer.response else { return Some(output) };
+        let written = WriteOk { in_reply_to: error.in_reply_to, stamp: None };
+        Some(Output::Send { to: *to, payload: Payload::answer(answer.session, Response::Write(written)) })
     }
 }
 

@@ -122,9 +122,7 @@ impl Flaw {
 #[derive(Clone, Debug, Default)]
 pub struct FirstFailure(Rc<RefCell<Option<(Flaw, Time)>>>);
 
-
 impl FirstFailure {
-
     /// Records a failure with its time, unless there was an earlier one.
     pub fn note_at(&self, at: Time, failure: Flaw) {
         self.0.borrow_mut().get_or_insert((failure, at));

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::base::counted;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 
-use crate::action::{Action};
+use crate::action::Action;
 use crate::plan::Plan;
 
 /// The most different gaps that a search keeps.
@@ -49,15 +49,15 @@ pub struct SearchGap {
 impl SearchGap {
     /// Returns a gap of a run of `plan`, unless it only says that a random fault came at a bad moment.
     pub(super) fn of_run(mut gap: Gap, plan: &Plan) -> Option<Self> {
-use Action::*;
+        use Action::*;
         let line = gap.line.take().and_then(|line| plan.lines.get(line.checked_sub(1)?));
         let command = match line.map(|line| &line.action) {
             Some(User(_) | BeginPeriod | EndPeriod) => line.map(ToString::to_string),
-// The search has chosen this check, and counts the schedules in which no check has evidence.
-Some(Verify(_) | VerifyAll | Stabilize) if gap.kind == GapKind::NoEvidence => return None,
-Some(Verify(_) | VerifyAll | Stabilize | Seed(_) | Cluster(_) | Nodes(_) | Workload(_) | Stall(_)) => None,
-Some(_) if gap.may_follow_from_faults() => return None,
-_ => None,
+            // The search has chosen this check, and counts the schedules in which no check has evidence.
+            Some(Verify(_) | VerifyAll | Stabilize) if gap.kind == GapKind::NoEvidence => return None,
+            Some(Verify(_) | VerifyAll | Stabilize | Seed(_) | Cluster(_) | Nodes(_) | Workload(_) | Stall(_)) => None,
+            Some(_) if gap.may_follow_from_faults() => return None,
+            _ => None,
         };
         Some(Self { command, ..gap.into() })
     }
@@ -83,8 +83,8 @@ impl Display for SearchGap {
         let seeds: Vec<_> = self.seeds.iter().take(MAX_NAMED_SEEDS).map(u64::to_string).collect();
         let noun = if self.schedules == 1 { "seed" } else { "seeds" };
         let more = if self.schedules > seeds.len() as u64 { ", …" } else { "" };
-let schedules = counted(self.schedules, "schedule");
-write!(f, "{}: {schedules} ({noun} {}{more}): ", self.gap.label(), seeds.join(", "))?;
+        let schedules = counted(self.schedules, "schedule");
+        write!(f, "{}: {schedules} ({noun} {}{more}): ", self.gap.label(), seeds.join(", "))?;
         if let Some(command) = &self.command {
             write!(f, "`{command}`: ")?;
         }

@@ -162,7 +162,7 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
     let (refused, possible): (Vec<_>, Vec<_>) =
         writers.partition(|(call, _)| matches!(call.outcome, CallOutcome::Refused(_)));
     let fallback = if possible.is_empty() { refused.last() } else { None };
-let suspect = refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(fallback);
+    let suspect = refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(fallback);
     let refusal = suspect.map(|(_, words)| format!(", although {words} was rejected"));
     if shown.is_some() && possible.is_empty() {
         return refusal.unwrap_or_else(|| ", although no client wrote that value".to_owned());

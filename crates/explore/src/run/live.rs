@@ -58,10 +58,10 @@ pub struct LiveRun {
 
 impl LiveRun {
     pub(crate) fn new(runner: Runner, protocol: Option<&'static Protocol>) -> Self {
-                Self {
+        Self {
             runner,
             protocol,
-parser: LineParser::new(&TABLE),
+            parser: LineParser::new(&TABLE),
             plan: Plan::default(),
             may_flood: false,
             early_judgments: 0,
@@ -69,14 +69,11 @@ parser: LineParser::new(&TABLE),
         }
     }
 
-
     /// Returns the cluster as the last line has left it.
     #[must_use]
     pub fn cluster(&self) -> &SimulatedCluster {
         self.runner.cluster()
     }
-
-
 
     /// Tells the run, before its first action, of actions that will be executed. A `verify` must be among them if there
     /// will be one.
@@ -85,8 +82,6 @@ parser: LineParser::new(&TABLE),
         self.runner.prepare(&script.statements);
         Ok(())
     }
-
-
 
     /// Executes an action that the search has chosen, and records it.
     pub(crate) fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
@@ -101,11 +96,11 @@ parser: LineParser::new(&TABLE),
         let text = line.to_string();
         self.plan.lines.push(line);
         let statement = parse(&mut self.parser, self.plan.lines.len(), &text)?;
-self.may_flood |= may_flood(&statement);
-self.runner.report_gaps(self.parser.take_warnings().gaps())?;
-self.runner.prepare(std::slice::from_ref(&statement));
-self.runner.run(&statement)?;
-self.stop_on_finding()
+        self.may_flood |= may_flood(&statement);
+        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
+        self.runner.prepare(std::slice::from_ref(&statement));
+        self.runner.run(&statement)?;
+        self.stop_on_finding()
     }
 
     /// Executes lines in order, until one ends the run.
@@ -115,8 +110,6 @@ self.stop_on_finding()
         }
         Ok(())
     }
-
-
 
     /// Executes a check that servers pass even if they do no work, so that a schedule needs another one to be judged.
     pub(crate) fn perform_without_judgment(&mut self, check: Action) -> Result<(), RunEnd> {

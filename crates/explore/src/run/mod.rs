@@ -45,7 +45,6 @@ pub struct ServersUnderTest {
     pub switches: SearchSwitches,
 }
 
-
 impl From<&'static Protocol> for ServersUnderTest {
     fn from(protocol: &'static Protocol) -> Self {
         Self { protocol, bug: None, switches: SearchSwitches::whole() }
@@ -65,8 +64,8 @@ impl ServersUnderTest {
             Some(bug) => (bug.wrap)(correct),
             None => correct,
         };
-let options = silent_options(spawner, interruption, OnFinding::SkipRest);
-RunConfig { options: RunOptions { protocol: Some(self.protocol), ..options }, switches: self.switches }
+        let options = silent_options(spawner, interruption, OnFinding::SkipRest);
+        RunConfig { options: RunOptions { protocol: Some(self.protocol), ..options }, switches: self.switches }
     }
 }
 
@@ -109,8 +108,8 @@ const NOTHING_TO_CHECK: &str =
 
 /// The options for executing a script.
 pub struct RunConfig {
-/// They have a protocol unless the servers are a program.
-pub options: RunOptions,
+    /// They have a protocol unless the servers are a program.
+    pub options: RunOptions,
     /// The faults that schedules may have, and the checks of `verify all`.
     pub switches: SearchSwitches,
 }
@@ -135,7 +134,6 @@ pub fn silent_options(spawner: Box<dyn Spawner>, interruption: &Interruption, on
 pub type Driver<'d> = dyn FnMut(&mut LiveRun) -> Result<(), RunEnd> + 'd;
 
 impl RunConfig {
-
     /// Executes a script. A script with an error is a failure too, because it would prove nothing.
     pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
         let (protocol, interruption) = (self.options.protocol, &self.options.interruption.clone());
@@ -144,12 +142,12 @@ impl RunConfig {
             Err(errors) => return Replay::failed(RunFailure::invalid_script(errors)),
         };
         let recorder = HeadlineRecorder::attach(&mut observers);
-let run = || {
-let outcome = run_script_with_promises(&script, self.options, observers, self.switches.promises());
-let failure = failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption);
-Replay { failure, has_passed: outcome.verdict == Verdict::Passed }
-};
-catching_panics(protocol, run).unwrap_or_else(Replay::failed)
+        let run = || {
+            let outcome = run_script_with_promises(&script, self.options, observers, self.switches.promises());
+            let failure = failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption);
+            Replay { failure, has_passed: outcome.verdict == Verdict::Passed }
+        };
+        catching_panics(protocol, run).unwrap_or_else(Replay::failed)
     }
 
     /// Executes the lines that `driver` chooses.
@@ -163,7 +161,7 @@ catching_panics(protocol, run).unwrap_or_else(Replay::failed)
             runner.add_observer(observer);
         }
         let mut run = LiveRun::new(runner, protocol);
-let end = catching_panics(protocol, || driver(&mut run));
+        let end = catching_panics(protocol, || driver(&mut run));
         let LiveRun { mut runner, plan, early_judgments, supports_power_loss, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
         let mut finish = |end| {
@@ -221,15 +219,15 @@ let end = catching_panics(protocol, || driver(&mut run));
             end
         };
         let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
-if has_disks && !traffic.has_disk_call() {
-outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_DISK_CALL).into());
-}
-// In real time, packets are not events.
-if !outcome.uses_wall_clock && !traffic.has_fault() {
-outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_FAULT).into());
-}
-traffic.count_into(&mut outcome.tally);
-ScheduleOutcome { states: states.take(), ..outcome }
+        if has_disks && !traffic.has_disk_call() {
+            outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_DISK_CALL).into());
+        }
+        // In real time, packets are not events.
+        if !outcome.uses_wall_clock && !traffic.has_fault() {
+            outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_FAULT).into());
+        }
+        traffic.count_into(&mut outcome.tally);
+        ScheduleOutcome { states: states.take(), ..outcome }
     }
 }
 
@@ -264,7 +262,7 @@ fn failure_of(
 
 /// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
 fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, RunFailure> {
-catch_quietly(run).map_err(|text| {
+    catch_quietly(run).map_err(|text| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
         RunFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {text}"))
     })

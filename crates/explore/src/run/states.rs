@@ -80,7 +80,10 @@ enum Life {
 impl Observer for StateObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut servers = self.0.borrow_mut();
-        if header.at > servers.now { servers.note_state(); servers.now = header.at; }
+        if header.at > servers.now {
+            servers.note_state();
+            servers.now = header.at;
+        }
         servers.has_changed |= match event {
             Event::Node(name, event) if name.is_server() => servers.note(*name, event),
             Event::Outside { message, end: MessageEnd::Arrival, .. } if message.to.is_server() => {
@@ -92,10 +95,10 @@ impl Observer for StateObserver {
     }
 
     fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
-if let Measure::Closed { links } = measure {
-let mut servers = self.0.borrow_mut();
-servers.closed = links.to_vec();
-servers.has_changed = true;
+        if let Measure::Closed { links } = measure {
+            let mut servers = self.0.borrow_mut();
+            servers.closed = links.to_vec();
+            servers.has_changed = true;
         }
     }
 
@@ -105,8 +108,6 @@ servers.has_changed = true;
 }
 
 impl Servers {
-
-
     fn server(&mut self, name: NodeName) -> &mut ServerView {
         let known = self.servers.iter().position(|(known, _)| *known == name);
         let index = known.unwrap_or_else(|| {
@@ -146,7 +147,9 @@ impl Servers {
 
     /// Adds the hash of the present state, if it may have changed.
     fn note_state(&mut self) {
-if !std::mem::take(&mut self.has_changed) { return; }
+        if !std::mem::take(&mut self.has_changed) {
+            return;
+        }
         let Self { servers, closed, codes, .. } = self;
         codes.clear();
         codes.extend(servers.iter().map(|(name, server)| {

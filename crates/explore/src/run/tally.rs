@@ -99,9 +99,9 @@ impl Display for Tally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let names: Vec<_> = self.messages.keys().map(|name| name.escape_debug().to_string()).collect();
         let width = names.iter().map(|name| name.chars().count()).fold("messages".len(), usize::max);
-let mut row = |name: &str, [sent, lost, late, duplicated, deaths]: [&dyn Display; 5]| {
-writeln!(f, "{name:<width$} {sent:>10} {lost:>10} {late:>10} {duplicated:>10} {deaths:>10}")
-};
+        let mut row = |name: &str, [sent, lost, late, duplicated, deaths]: [&dyn Display; 5]| {
+            writeln!(f, "{name:<width$} {sent:>10} {lost:>10} {late:>10} {duplicated:>10} {deaths:>10}")
+        };
         row("messages", [&"sent", &"lost", &"late", &"duplicated", &"near crash"])?;
         for (name, TypeTally { sent, lost, late, duplicated, deaths }) in names.iter().zip(self.messages.values()) {
             row(name, [sent, lost, late, duplicated, deaths])?;
@@ -111,7 +111,9 @@ writeln!(f, "{name:<width$} {sent:>10} {lost:>10} {late:>10} {duplicated:>10} {d
         if !self.assertions.is_empty() {
             let never_held: Vec<_> = self.assertions.iter().filter(|(_, it)| it.schedules == 0).collect();
             writeln!(f, "assertions that never held: {} of {}", never_held.len(), self.assertions.len())?;
-            for (message, it) in never_held { writeln!(f, "  {} `{message}`", it.kind.name())?; }
+            for (message, it) in never_held {
+                writeln!(f, "  {} `{message}`", it.kind.name())?;
+            }
         }
         Ok(())
     }

@@ -144,17 +144,21 @@ impl TrafficObserver {
         (0..notes.types.len()).filter(|question| notes.types[*question].reactions.contains(&answer)).collect()
     }
 
-/// Returns whether a fault has had an effect.
-pub(crate) fn has_fault(&self) -> bool { self.0.borrow().has_fault }
+    /// Returns whether a fault has had an effect.
+    pub(crate) fn has_fault(&self) -> bool {
+        self.0.borrow().has_fault
+    }
 
-/// Returns whether a program has used its simulated disk.
-pub(crate) fn has_disk_call(&self) -> bool { self.0.borrow().has_disk_call }
+    /// Returns whether a program has used its simulated disk.
+    pub(crate) fn has_disk_call(&self) -> bool {
+        self.0.borrow().has_disk_call
+    }
 
-/// Sets the messages and the events of a tally.
-pub(crate) fn count_into(&self, tally: &mut Tally) {
-let notes = self.0.borrow();
-tally.messages = notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect();
-tally.events = notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+    /// Sets the messages and the events of a tally.
+    pub(crate) fn count_into(&self, tally: &mut Tally) {
+        let notes = self.0.borrow();
+        tally.messages = notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect();
+        tally.events = notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
     }
 }
 
@@ -257,7 +261,9 @@ impl TrafficNotes {
     fn note_node(&mut self, at: Time, node: NodeName, event: &NodeEvent<'_>) {
         match event {
             NodeEvent::Step { messages, changes, .. } => {
-                if messages.received.is_none() { self.cause = None; }
+                if messages.received.is_none() {
+                    self.cause = None;
+                }
                 if changes.role == Some(ServerRole::Leader) {
                     self.count("leaders");
                 }

@@ -183,7 +183,9 @@ impl ScopeModel {
             actions
                 .extend(links().filter(|(from, _)| from.is_server()).map(|(from, to)| ScopeAction::Lose { from, to }));
             actions.extend(servers.clone().map(ScopeAction::Crash));
-            if self.has_consensus { actions.extend(servers.map(ScopeAction::Nominate)); }
+            if self.has_consensus {
+                actions.extend(servers.map(ScopeAction::Nominate));
+            }
             actions
                 .extend(nodes.filter(|node| self.local(state, *node).observation.has_timer).map(ScopeAction::Timeout));
         }
@@ -198,14 +200,19 @@ impl ScopeModel {
         for client in Slot::clients(state.clients + 1).filter(|client| !self.local(state, *client).observation.is_busy)
         {
             for &access in accesses {
-                for server in Slot::servers(scope.servers) { actions.push(ScopeAction::Begin { client, server, number, access }); }
+                for server in Slot::servers(scope.servers) {
+                    actions.push(ScopeAction::Begin { client, server, number, access });
+                }
             }
         }
     }
 
     /// Returns the messages after which a server can crash within a transition that the model knows.
     pub fn crash_points(&self, state: &GlobalState, transition: &Transition) -> Vec<Arc<CrashTrigger>> {
-match self.reaction(state, transition.node(), &input(state, transition)) { Some(reaction) if !transition.has_crash() => reaction.early.clone(), _ => Vec::new() }
+        match self.reaction(state, transition.node(), &input(state, transition)) {
+            Some(reaction) if !transition.has_crash() => reaction.early.clone(),
+            _ => Vec::new(),
+        }
     }
 
     /// Returns the link of each message that a node sends in a transition that the model knows.
@@ -259,15 +266,10 @@ match self.reaction(state, transition.node(), &input(state, transition)) { Some(
     }
 
     /// Remembers what the [affected](Self::affected) nodes did in a transition, and what they look like after it.
-    pub fn learn(
-        &mut self,
-        state: &GlobalState,
-        transition: &Transition,
-activity: &Activity,
-    ) {
+    pub fn learn(&mut self, state: &GlobalState, transition: &Transition, activity: &Activity) {
         let input = input(state, transition);
         for &(node, observation) in &activity.observations {
- if self.reaction(state, node, &input).is_some() {
+            if self.reaction(state, node, &input).is_some() {
                 continue;
             }
             let before = state.locals[node.index()];

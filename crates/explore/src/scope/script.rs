@@ -19,7 +19,10 @@ use splitbrain_protocols::{BuggyServer, Consistency, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use crate::action::{Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction};
+use crate::action::{
+    Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes,
+    ServerAction,
+};
 use crate::plan::Plan;
 use crate::run::failure::{FirstFailure, RunFailure};
 use crate::run::live::{LiveRun, RunEnd};
@@ -48,22 +51,11 @@ impl From<ScopeAction> for Transition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum ScopeAction {
     /// A client begins the operation with this number, from 1.
-    Begin {
-        client: Slot,
-        server: Slot,
-        number: u8,
-        access: KeyAccess,
-    },
+    Begin { client: Slot, server: Slot, number: u8, access: KeyAccess },
     /// The oldest message of a link arrives.
-    Deliver {
-        from: Slot,
-        to: Slot,
-    },
+    Deliver { from: Slot, to: Slot },
     /// A link loses the messages on it.
-    Lose {
-        from: Slot,
-        to: Slot,
-    },
+    Lose { from: Slot, to: Slot },
     /// A server crashes, and restarts at once.
     Crash(Slot),
     /// The clock of a node jumps to its next timer.
@@ -219,7 +211,9 @@ impl ScopeSubject<'_> {
         let mut driver = |run: &mut LiveRun| {
             run.announce([&Action::VerifyAll])?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
-            for transition in path { writer.take(transition)?; }
+            for transition in path {
+                writer.take(transition)?;
+            }
             match epilogue {
                 Epilogue::Verify if writer.run.cluster().held_messages().next().is_some() => Err(diverged()),
                 Epilogue::VerifyUnfinished => writer.end(),
@@ -245,7 +239,12 @@ impl ScopeSubject<'_> {
 
     /// Executes transitions, and returns the activity in the last one, with what `nodes` are like after it.
     /// Returns `None` if the run was interrupted.
-    pub(super) fn probe(&self, scope: Scope, path: &[Transition], nodes: &[Slot]) -> Result<Option<Activity>, FailedScript> {
+    pub(super) fn probe(
+        &self,
+        scope: Scope,
+        path: &[Transition],
+        nodes: &[Slot],
+    ) -> Result<Option<Activity>, FailedScript> {
         let (recorder, mut result) = (ActivityRecorder::default(), None);
         let mut driver = |run: &mut LiveRun| {
             let mut writer = ScopeWriter::begin(run, self, scope)?;
@@ -256,7 +255,7 @@ impl ScopeSubject<'_> {
                 writer.take(transition)?;
             }
             let observations = nodes.iter().map(|node| (*node, self.observe_node(run, *node))).collect();
-result = Some(Activity { observations, ..recorder.0.take().unwrap_or_default() });
+            result = Some(Activity { observations, ..recorder.0.take().unwrap_or_default() });
             Err(RunEnd::Abandoned)
         };
         let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
@@ -351,7 +350,7 @@ impl<'r> ScopeWriter<'r> {
             ScopeAction::Lose { from, .. } => {
                 let link = SelectedLinks::one_way(from.name(), node);
                 self.run.perform(LinkAction::Cut(link.clone()))?;
-self.run.perform(LinkAction::Mend(link))
+                self.run.perform(LinkAction::Mend(link))
             }
             ScopeAction::Crash(_) => self.run.perform(ServerAction::Crash(node.into())),
             ScopeAction::Timeout(slot) => self.jump_to_timer(slot),
@@ -375,7 +374,7 @@ self.run.perform(LinkAction::Mend(link))
             KeyAccess::Get => KeyRequest::Get,
         };
         let operation = KeyOperation { client: client.name(), key: KEY, request, async_id: Some(number.into()) };
-self.run.perform(Action::Operation(operation))
+        self.run.perform(Action::Operation(operation))
     }
 
     fn deliver(&mut self, count: usize, from: NodeName, to: NodeName) -> Result<(), RunEnd> {
@@ -449,8 +448,8 @@ pub(super) struct Activity {
     pub before_sync: usize,
     /// The nodes that took a step.
     pub stepped: BTreeSet<Slot>,
-/// What the nodes of interest are like afterwards.
-pub observations: Vec<(Slot, NodeObservation)>,
+    /// What the nodes of interest are like afterwards.
+    pub observations: Vec<(Slot, NodeObservation)>,
 }
 
 /// A message that a node has sent.

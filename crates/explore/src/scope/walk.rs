@@ -46,7 +46,7 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
         result?;
         let needs_evidence = search.subject.servers.switches.checks_servers() && search.subject.invariants.is_empty();
         let is_vacuous = needs_evidence && !walk.has_judged.into_inner();
-if is_vacuous { Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())) } else { Ok(()) }
+        if is_vacuous { Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())) } else { Ok(()) }
     });
     let end = match result {
         Ok(()) => ScopeEnd::Holds,
@@ -115,8 +115,8 @@ impl<'w> Walk<'w> {
         let ScopeSearch { scope, subject, .. } = *search;
         scope.check().map_err(Halt::Incomplete)?;
         let nodes: Vec<_> = Slot::servers(scope.servers).chain(Slot::clients(scope.operations)).collect();
-let start = subject.probe(scope, &[], &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
-let (model, first) = ScopeModel::new(&subject, &start.observations);
+        let start = subject.probe(scope, &[], &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
+        let (model, first) = ScopeModel::new(&subject, &start.observations);
         let walk = Self {
             search,
             model,
@@ -159,7 +159,9 @@ let (model, first) = ScopeModel::new(&subject, &start.observations);
         let depth = self.ancestors.len();
         // A state with an urgent message has no choice of actions, so it is not worth its memory.
         if state.urgent_link().is_some() || self.enter(state)? {
-            for transition in self.choices(state)? { self.follow(state, &transition)?; }
+            for transition in self.choices(state)? {
+                self.follow(state, &transition)?;
+            }
         }
         self.ancestors.truncate(depth);
         if self.has_unchecked_state { self.collect(Epilogue::Nothing) } else { Ok(()) }
@@ -252,8 +254,8 @@ let (model, first) = ScopeModel::new(&subject, &start.observations);
     fn learn(&mut self, state: &GlobalState, transition: &Transition) -> Result<GlobalState, Halt> {
         let ScopeSearch { scope, subject, .. } = *self.search;
         let nodes: Vec<_> = self.model.affected(state, transition).collect();
-let activity = subject.probe(scope, &self.path, &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
-self.model.learn(state, transition, &activity);
+        let activity = subject.probe(scope, &self.path, &nodes).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
+        self.model.learn(state, transition, &activity);
         Ok(self.model.after(state, transition).expect("the model has just learned the transition"))
     }
 }

@@ -59,8 +59,8 @@ pub enum CampaignEvent<'e> {
     Shrinking(&'e Counterexample),
     /// A shorter plan is about to run.
     Attempt,
-/// Something has gone wrong with a finding, which is still reported.
-Warning(String),
+    /// Something has gone wrong with a finding, which is still reported.
+    Warning(String),
 }
 
 /// Why a search, or a sweep of crash points, has no result.
@@ -73,7 +73,6 @@ pub enum SearchError {
     #[error(transparent)]
     Environment(#[from] SystemError),
 }
-
 
 impl Campaign<'_> {
     /// Runs the search. Also returns whether the servers of a program can lose power.
@@ -88,20 +87,22 @@ impl Campaign<'_> {
             runner: &|worker| self.schedule_runner(worker),
             keep: &|found| self.keep(found),
             is_over: &|| self.is_over(),
-};
-let (mut coverage, mut tally, mut supports_power_loss) = (Coverage::default(), Tally::default(), false);
-let (found, schedules) = search(&options, &mut |seed, outcome| {
-coverage.add(seed, &outcome.states);
-tally.add(&outcome.tally);
-supports_power_loss |= outcome.supports_power_loss;
-(self.notify)(CampaignEvent::Tried(outcome, coverage.states()));
-});
-let found = found.into_iter().collect::<Result<_, _>>()?;
-let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
-Ok((report.with_tally(tally), supports_power_loss))
+        };
+        let (mut coverage, mut tally, mut supports_power_loss) = (Coverage::default(), Tally::default(), false);
+        let (found, schedules) = search(&options, &mut |seed, outcome| {
+            coverage.add(seed, &outcome.states);
+            tally.add(&outcome.tally);
+            supports_power_loss |= outcome.supports_power_loss;
+            (self.notify)(CampaignEvent::Tried(outcome, coverage.states()));
+        });
+        let found = found.into_iter().collect::<Result<_, _>>()?;
+        let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
+        Ok((report.with_tally(tally), supports_power_loss))
     }
 
-fn warn(&self, text: String) { (self.notify)(CampaignEvent::Warning(text)); }
+    fn warn(&self, text: String) {
+        (self.notify)(CampaignEvent::Warning(text));
+    }
 
     fn is_over(&self) -> bool {
         self.interruption.early_end().is_some()
@@ -145,7 +146,7 @@ fn warn(&self, text: String) { (self.notify)(CampaignEvent::Warning(text)); }
         let (found, repeated) = self.shrink(found)?;
         if self.is_over() {
             let remedy = format!("rerun with `--seeds {seed}` to shrink it");
-self.warn(format!("the search stopped before the script for seed {seed} was fully shrunk; {remedy}"));
+            self.warn(format!("the search stopped before the script for seed {seed} was fully shrunk; {remedy}"));
         }
         let (name, plant) = match self.subject {
             SearchSubject::Protocol(servers) => {
@@ -215,8 +216,8 @@ self.warn(format!("the search stopped before the script for seed {seed} was full
         let shorter = self.program_runner()?.shrink(found, schedule, &on_attempt);
         if shorter.is_none() && !self.is_over() {
             let (seed, may_be_timeout) = (found.seed, found.failure.cause == FailureCause::NodeFault);
-let other = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };
-self.warn(format!("seed {seed} failed once but not when rerun: the program is nondeterministic{other}"));
+            let other = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };
+            self.warn(format!("seed {seed} failed once but not when rerun: the program is nondeterministic{other}"));
         }
         Ok((shorter.unwrap_or_else(|| found.completed(schedule)), None))
     }

@@ -73,7 +73,9 @@ mod tests {
             (1..=9).map(|seed| (seed, (0..5).map(|n| (n * 7) % (seed as u32 + 3)).collect())).collect();
         let of = |part: &dyn Fn(u64) -> bool| {
             let mut coverage = Coverage::default();
-for (seed, states) in seeds.iter().rev().filter(|(seed, _)| part(*seed)) { coverage.add(*seed, states); }
+            for (seed, states) in seeds.iter().rev().filter(|(seed, _)| part(*seed)) {
+                coverage.add(*seed, states);
+            }
             coverage
         };
         let mut joined = of(&|seed| seed % 2 == 0);

@@ -55,7 +55,6 @@ impl SeedRange {
     }
 }
 
-
 /// A function that executes the schedules of seeds, one after the other.
 pub type ScheduleRunner<'r> = Box<dyn FnMut(u64) -> ScheduleOutcome + 'r>;
 
@@ -87,7 +86,8 @@ const MAX_AHEAD: u64 = 1_024;
 /// gap are returned too. `tried` receives every schedule that counts, in the order of the seeds.
 #[must_use]
 pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &ScheduleOutcome) + Send)) -> (Vec<R>, u64) {
-    let progress = Progress { tried, next: 0, over: 0, waiting: BTreeMap::new(), wanted: search.findings, is_ended: false };
+    let progress =
+        Progress { tried, next: 0, over: 0, waiting: BTreeMap::new(), wanted: search.findings, is_ended: false };
     let shared = SharedProgress { state: Mutex::new(progress), has_changed: Condvar::new() };
     let kept = Mutex::new(BTreeMap::new());
     let keep = |found: Counterexample| {
@@ -140,10 +140,8 @@ struct SharedProgress<'t> {
     has_changed: Condvar,
 }
 
-
-
 struct Progress<'t> {
-tried: &'t mut (dyn FnMut(u64, &ScheduleOutcome) + Send),
+    tried: &'t mut (dyn FnMut(u64, &ScheduleOutcome) + Send),
     /// The position of the next schedule to begin.
     next: u64,
     /// How many schedules are finished, counted from the first without a gap.
@@ -151,11 +149,10 @@ tried: &'t mut (dyn FnMut(u64, &ScheduleOutcome) + Send),
     /// The seeds and outcomes after the first unfinished schedule, by position: at most [`MAX_AHEAD`].
     waiting: BTreeMap<u64, (u64, ScheduleOutcome)>,
     /// How many more schedules have to fail.
-wanted: usize,
+    wanted: usize,
     /// Whether no further schedule may begin.
     is_ended: bool,
 }
-
 
 impl SharedProgress<'_> {
     /// Waits until the next schedule may begin. Returns its position, or `None` if the search ends.
@@ -175,7 +172,9 @@ impl SharedProgress<'_> {
         let mut found = Vec::new();
         state.waiting.insert(position, (seed, outcome));
         // Schedules after the last finding that was asked for do not count, so that the result is always the same.
-        while found.len() < state.wanted && let Some((seed, outcome)) = state.waiting.remove(&state.over) {
+        while found.len() < state.wanted
+            && let Some((seed, outcome)) = state.waiting.remove(&state.over)
+        {
             state.over += 1;
             (state.tried)(seed, &outcome);
             found.extend(counterexample(seed, outcome));

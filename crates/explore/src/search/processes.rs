@@ -117,8 +117,8 @@ impl ProgramRunner {
 
     fn next_run(&self) -> Result<RunConfig, SystemError> {
         let spawner = Box::new(self.processes.for_next_run()?);
-let options = silent_options(spawner, &self.interruption, OnFinding::Continue);
-Ok(RunConfig { options, switches: SearchSwitches::whole() })
+        let options = silent_options(spawner, &self.interruption, OnFinding::Continue);
+        Ok(RunConfig { options, switches: SearchSwitches::whole() })
     }
 }
 

@@ -75,8 +75,8 @@ pub struct SearchReport {
     /// What the search could not test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<SearchGap>,
-/// The digest of the result.
-pub digest: Digest,
+    /// The digest of the result.
+    pub digest: Digest,
 }
 
 /// The reason why a search without a failure is no pass.
@@ -129,7 +129,7 @@ impl ReportedSchedule {
 
 /// Compares names, because a plan that is read from a stored report has only user lines.
 pub(super) fn kills_program(plan: &Plan) -> bool {
-plan.lines.iter().any(PlanLine::is_run) && plan.actions().any(|action| action.command() == "kill")
+    plan.lines.iter().any(PlanLine::is_run) && plan.actions().any(|action| action.command() == "kill")
 }
 
 /// The search that a report is about.
@@ -210,7 +210,7 @@ impl SearchReport {
             0 => Some(UndecidedSearch::NoSchedule),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
             _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
-_ => None,
+            _ => None,
         };
         let tried = if self.found.len() < self.findings { Some(tally) } else { None };
         Self { tried, undecided, gaps, ..self }
@@ -225,7 +225,6 @@ _ => None,
             None => Verdict::Passed,
         }
     }
-
 
     /// Returns how many seeds were to be tried.
     #[must_use]
@@ -281,7 +280,6 @@ _ => None,
         self.range().at(self.schedules).is_none_or(|next| next > seed)
     }
 }
-
 
 /// How many missing shards a message names at most.
 const NAMED: usize = 10;
@@ -459,14 +457,13 @@ mod tests {
             },
             keep: &|found| ReportedSchedule::new(found.into(), None),
             is_over: &|| tried.load(std::sync::atomic::Ordering::Relaxed) >= ends_after,
-};
-let (found, schedules) = search(&options, &mut |seed, outcome| {
-tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-coverage.add(seed, &outcome.states);
-});
+        };
+        let (found, schedules) = search(&options, &mut |seed, outcome| {
+            tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            coverage.add(seed, &outcome.states);
+        });
         let part = SearchedPart { search: "explore".to_owned(), script_digest: None, seeds, findings };
-        SearchReport::new("1".to_owned(), part, schedules, found, coverage)
-            .with_tally(Tally::default())
+        SearchReport::new("1".to_owned(), part, schedules, found, coverage).with_tally(Tally::default())
     }
 
     fn shards(count: usize) -> impl Iterator<Item = Shard> {

@@ -52,16 +52,17 @@ pub fn save_new(directory: &Path, name: &Path, text: &str) -> Result<PathBuf, Sy
         (name.file_stem().unwrap_or_default().display(), name.extension().unwrap_or_default().display());
     fs::create_dir_all(directory).map_err(SystemError::while_trying(|| format!("create {}", directory.display())))?;
     for number in 1.. {
-        let path = directory.join(if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}").into() });
+        let path =
+            directory.join(if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}").into() });
         let created = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
         match created {
             Ok(()) => return Ok(path),
-Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
-return Err(SystemError { attempt: format!("write {}", path.display()), source });
-}
-// An earlier search may have saved the same script.
-Err(_) if fs::read(&path).is_ok_and(|there| there == text.as_bytes()) => return Ok(path),
-Err(_) => {}
+            Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
+                return Err(SystemError { attempt: format!("write {}", path.display()), source });
+            }
+            // An earlier search may have saved the same script.
+            Err(_) if fs::read(&path).is_ok_and(|there| there == text.as_bytes()) => return Ok(path),
+            Err(_) => {}
         }
     }
     unreachable!("there are more numbers than files")

@@ -6,7 +6,7 @@ use splitbrain_core::base::Span;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 
-use crate::action::{Action};
+use crate::action::Action;
 use crate::plan::{Plan, PlanLine};
 use crate::run::{ServersUnderTest, run_schedule};
 use crate::shrink::shrinker::{Shrinker, spliced};
@@ -90,7 +90,7 @@ fn shrink_across_seeds(
             Shrinker::simplify_lines,
             |it| _ = it.take_first_failing(without_commands(&it.items, it.kept)),
             // The beginning of a script often does no more than make a certain server lead.
-|it| _ = it.take_first_failing(without_beginning(&it.items)),
+            |it| _ = it.take_first_failing(without_beginning(&it.items)),
             Shrinker::drop_pairs,
             Shrinker::wait_instead,
         ]);
@@ -105,9 +105,9 @@ fn shrink_across_seeds(
     if shortest.len() > SHORT_ENOUGH {
         shortest = shrink(shortest, budget / OTHER_SEEDS, &|lines| first_failing_seed(lines).is_some());
     }
-let candidates = std::iter::once(shortest.clone()).chain(with_leader(&shortest));
-let certain = candidates.take(budget).find(|lines| fails_with_every_seed(lines));
-match certain {
+    let candidates = std::iter::once(shortest.clone()).chain(with_leader(&shortest));
+    let certain = candidates.take(budget).find(|lines| fails_with_every_seed(lines));
+    match certain {
         Some(certain) => (None, shrink(certain, budget, &fails_with_every_seed)),
         None => (Some(first_failing_seed(&shortest).unwrap_or(first_seed)), shortest),
     }
@@ -121,8 +121,6 @@ impl Shrinker<'_, Action> {
             }
         }
     }
-
-
 
     /// Removes two lines at once, such as a fault and the command that heals it.
     fn drop_pairs(&mut self) {
@@ -153,11 +151,11 @@ impl Shrinker<'_, Action> {
 
 #[cfg(test)]
 mod tests {
-use super::*;
-use crate::action::LinkAction::{Cut, Mend};
-use crate::action::ServerAction::{Kill, Pause};
-use crate::action::tests::{between, on, wait_ms};
-use crate::action::{ClusterSetup, total_wait};
+    use super::*;
+    use crate::action::LinkAction::{Cut, Mend};
+    use crate::action::ServerAction::{Kill, Pause};
+    use crate::action::tests::{between, on, wait_ms};
+    use crate::action::{ClusterSetup, total_wait};
     use crate::run::failure::{FailureCause, RunFailure};
 
     fn shrunk(actions: &[Action], fails: impl Fn(&Plan) -> bool) -> String {
@@ -167,20 +165,21 @@ use crate::action::{ClusterSetup, total_wait};
     }
 
     fn has(plan: &Plan, line: &str) -> bool {
-plan.actions().any(|action| action.to_string() == line)
+        plan.actions().any(|action| action.to_string() == line)
     }
 
     /// Of sixty commands two are needed, and 7 ms between them.
     #[test]
     fn what_is_not_needed_goes() {
-        let mut actions = vec![Action::Cluster(ClusterSetup { servers: 2, reads_by_index: true, ..Default::default() })];
-actions.extend((1..=60).flat_map(|server| [on(Pause, server), wait_ms(1)]));
-actions.push(Action::Verify(ScheduleCheck::Durable));
-let fails = |plan: &Plan| {
-let between = plan.actions().skip_while(|it| **it != on(Pause, 3)).take_while(|it| **it != on(Pause, 40));
-total_wait(between) >= Some(Span::milliseconds(7)) && has(plan, "pause s40") && has(plan, "verify all")
-};
-let shortest = shrunk(&actions, fails);
+        let mut actions =
+            vec![Action::Cluster(ClusterSetup { servers: 2, reads_by_index: true, ..Default::default() })];
+        actions.extend((1..=60).flat_map(|server| [on(Pause, server), wait_ms(1)]));
+        actions.push(Action::Verify(ScheduleCheck::Durable));
+        let fails = |plan: &Plan| {
+            let between = plan.actions().skip_while(|it| **it != on(Pause, 3)).take_while(|it| **it != on(Pause, 40));
+            total_wait(between) >= Some(Span::milliseconds(7)) && has(plan, "pause s40") && has(plan, "verify all")
+        };
+        let shortest = shrunk(&actions, fails);
         assert_eq!(shortest, "cluster servers=1\npause s3\nwait 7ms\npause s40\nverify all\n");
     }
 
@@ -188,7 +187,7 @@ let shortest = shrunk(&actions, fails);
     fn a_fault_goes_together_with_the_command_that_heals_it() {
         let fails = |plan: &Plan| has(plan, "cut s1 s2") == has(plan, "mend s1 s2") && has(plan, "kill s3");
         let actions = [Action::Nodes(3), between(Cut, 1, 2), on(Kill, 3), between(Mend, 1, 2)];
-assert_eq!(shrunk(&actions, fails), "nodes 3\nkill s3\n");
+        assert_eq!(shrunk(&actions, fails), "nodes 3\nkill s3\n");
     }
 
     #[test]

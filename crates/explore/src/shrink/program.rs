@@ -108,7 +108,7 @@ impl Counterexample {
 }
 
 fn is_restart(action: &Action) -> bool {
-matches!(action, Action::Server(ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_)))
+    matches!(action, Action::Server(ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_)))
 }
 
 fn uses_disks(action: &Action) -> bool {
@@ -231,10 +231,10 @@ fn with_waits(timed: &[TimedFault]) -> SlotFaults {
 
 #[cfg(test)]
 mod tests {
-use super::*;
-use crate::action::LinkAction::{Cut, Mend};
-use crate::action::tests::{between, on, wait_ms};
+    use super::*;
+    use crate::action::LinkAction::{Cut, Mend};
     use crate::action::script_of;
+    use crate::action::tests::{between, on, wait_ms};
     use crate::nemesis::table::FaultKinds;
     use crate::run::failure::FailureCause;
     use crate::run::live::parse_schedule;
@@ -258,8 +258,8 @@ use crate::action::tests::{between, on, wait_ms};
         let script = parse_schedule("cluster servers=2\nnemesis for 2s\n", None).unwrap();
         let schedule = ProgramSchedule::of_script(&script, FaultKinds::default()).unwrap();
         let within = [between(Cut, 1, 2), wait_ms(5), between(Mend, 1, 2), wait_ms(1_995)];
-for faults in [&within[..], &[wait_ms(2_000), between(Cut, 1, 2), wait_ms(1_100)]] {
-assert_eq!(completed(&schedule, faults), script_of(faults));
+        for faults in [&within[..], &[wait_ms(2_000), between(Cut, 1, 2), wait_ms(1_100)]] {
+            assert_eq!(completed(&schedule, faults), script_of(faults));
         }
     }
 }

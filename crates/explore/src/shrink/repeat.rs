@@ -60,11 +60,11 @@ fn repeat(run: &WallRun<'_>, plan: &Plan, kind: &str, runs: usize) -> (FailureCo
     let mut outcomes = Vec::new();
     while outcomes.len() < runs {
         let batch = outcomes.len()..runs.min(outcomes.len() + AT_ONCE);
-std::thread::scope(|scope| {
-let begun: Vec<_> = batch.clone().map(|_| scope.spawn(|| run(plan))).collect();
-outcomes.extend(begun.into_iter().filter_map(|run| run.join().expect("a run does not panic")));
-});
-if outcomes.len() < batch.end {
+        std::thread::scope(|scope| {
+            let begun: Vec<_> = batch.clone().map(|_| scope.spawn(|| run(plan))).collect();
+            outcomes.extend(begun.into_iter().filter_map(|run| run.join().expect("a run does not panic")));
+        });
+        if outcomes.len() < batch.end {
             break;
         }
     }
@@ -78,10 +78,10 @@ if outcomes.len() < batch.end {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::*;
-use crate::action::LinkAction::{Cut, Loss, Mend};
-use crate::action::tests::{between, wait_ms};
+    use super::*;
     use crate::action::Action;
+    use crate::action::LinkAction::{Cut, Loss, Mend};
+    use crate::action::tests::{between, wait_ms};
     use crate::nemesis::table::FaultKinds;
     use crate::run::failure::FailureCause;
 
@@ -99,8 +99,8 @@ use crate::action::tests::{between, wait_ms};
     #[test]
     fn it_counts_how_often_the_shortest_script_fails() {
         let begun = AtomicUsize::new(0);
-let faults = [wait_ms(10), between(Cut, 1, 2), Loss { percent: 5 }.into(), between(Mend, 1, 2)];
-let has = |plan: &Plan, command: &str| plan.actions().any(|action| action.command() == command);
+        let faults = [wait_ms(10), between(Cut, 1, 2), Loss { percent: 5 }.into(), between(Mend, 1, 2)];
+        let has = |plan: &Plan, command: &str| plan.actions().any(|action| action.command() == command);
         let run = |plan: &Plan| {
             let is_third = begun.fetch_add(1, Ordering::Relaxed).is_multiple_of(3);
             let failure = RunFailure::new(FailureCause::Check, "stale", "again".to_owned());

@@ -37,7 +37,7 @@ impl<T: Clone + PartialEq> Shrinker<'_, T> {
         }
         self.budget -= 1;
         let fails = (self.fails)(&candidate);
-log::debug!(target: SEARCH, "shrink to {} lines, fails: {fails}, budget: {}", candidate.len(), self.budget);
+        log::debug!(target: SEARCH, "shrink to {} lines, fails: {fails}, budget: {}", candidate.len(), self.budget);
         if fails {
             self.items = candidate;
         }

@@ -9,7 +9,10 @@ use std::collections::BTreeSet;
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::DiskFault;
 
-use crate::action::{Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, ServerAction, WorkloadSetup};
+use crate::action::{
+    Action, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedMessages,
+    SelectedNodes, ServerAction, WorkloadSetup,
+};
 
 /// The numbers that are tried in place of greater ones, the simplest first.
 const SIMPLE_NUMBERS: [u32; 4] = [1, 2, 3, 10];
@@ -26,12 +29,8 @@ pub fn simpler_actions(action: &Action) -> Vec<Vec<Action>> {
         actions.into_iter().map(|action| vec![action.into()]).collect()
     }
     match action {
-        Action::Cluster(cluster) => {
-            each_alone(simpler_clusters(*cluster).map(Action::Cluster))
-        }
-        Action::Workload(workload) => {
-            each_alone(simpler_workloads(workload).map(Action::Workload))
-        }
+        Action::Cluster(cluster) => each_alone(simpler_clusters(*cluster).map(Action::Cluster)),
+        Action::Workload(workload) => each_alone(simpler_workloads(workload).map(Action::Workload)),
         Action::Wait(time) => each_alone(shorter(*time).map(Action::Wait)),
         Action::Operation(operation) => each_alone(simpler_operations(*operation).into_iter().map(Action::Operation)),
         Action::Link(action) => each_alone(simpler_link_actions(action)),
@@ -65,10 +64,14 @@ fn simpler_workloads(workload: &WorkloadSetup) -> impl Iterator<Item = WorkloadS
 
 /// Proposes an operation that is awaited, and a `put` in place of a `cas`.
 fn simpler_operations(operation: KeyOperation) -> Vec<KeyOperation> {
-let mut simpler = Vec::new();
-if operation.async_id.is_some() { simpler.push(KeyOperation { async_id: None, ..operation }); }
-if let KeyRequest::Cas { to, .. } = operation.request { simpler.push(KeyOperation { request: KeyRequest::Put(to), ..operation }); }
-simpler
+    let mut simpler = Vec::new();
+    if operation.async_id.is_some() {
+        simpler.push(KeyOperation { async_id: None, ..operation });
+    }
+    if let KeyRequest::Cas { to, .. } = operation.request {
+        simpler.push(KeyOperation { request: KeyRequest::Put(to), ..operation });
+    }
+    simpler
 }
 
 fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
@@ -116,8 +119,10 @@ fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
             }
             simpler
         }
-        Disk(servers, DiskFault::Slow { by }) => shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect(),
-Disk(..) | Nominate(_) | Clock(..) => Vec::new(),
+        Disk(servers, DiskFault::Slow { by }) => {
+            shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect()
+        }
+        Disk(..) | Nominate(_) | Clock(..) => Vec::new(),
     }
 }
 
@@ -139,20 +144,18 @@ fn fewer_messages(messages: &SelectedMessages) -> impl Iterator<Item = SelectedM
 }
 
 fn fewer_links(links: &SelectedLinks) -> impl Iterator<Item = SelectedLinks> {
-let senders = fewer_nodes(&links.from).map(|from| SelectedLinks { from, ..links.clone() });
-senders.chain(fewer_nodes(&links.to).map(|to| SelectedLinks { to, ..links.clone() }))
+    let senders = fewer_nodes(&links.from).map(|from| SelectedLinks { from, ..links.clone() });
+    senders.chain(fewer_nodes(&links.to).map(|to| SelectedLinks { to, ..links.clone() }))
 }
 
 /// Returns the lists that lack one node each. A single node stays.
 fn fewer_nodes(selected: &SelectedNodes) -> impl Iterator<Item = SelectedNodes> {
-let nodes: &[NodeName] = match selected {
-SelectedNodes::Only(nodes) if nodes.len() > 1 => nodes,
-_ => &[],
-};
-(0..nodes.len()).map(|index| [&nodes[..index], &nodes[index + 1..]].concat().into())
+    let nodes: &[NodeName] = match selected {
+        SelectedNodes::Only(nodes) if nodes.len() > 1 => nodes,
+        _ => &[],
+    };
+    (0..nodes.len()).map(|index| [&nodes[..index], &nodes[index + 1..]].concat().into())
 }
-
-
 
 /// Returns the actions that make each server the leader. There are none if the first action starts no cluster.
 fn nominations(actions: &[Action]) -> Vec<[Action; 2]> {
@@ -182,11 +185,10 @@ pub fn without_commands(actions: &[Action], kept: usize) -> Vec<Vec<Action>> {
     without(&times_delivery).into_iter().chain(without_one).filter(|shorter| shorter.len() < actions.len()).collect()
 }
 
-
 /// Returns whether an action decides when messages arrive.
 fn times_delivery(action: &Action) -> bool {
-use LinkAction::*;
-matches!(action, Action::Link(Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_)))
+    use LinkAction::*;
+    matches!(action, Action::Link(Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_)))
 }
 
 /// Returns schedules of one fault each for a program, made of the last faults of a longer one. Many bugs need no more,
@@ -198,11 +200,11 @@ pub fn single_faults(actions: &[Action]) -> Vec<Vec<Action>> {
             faults.push(action);
         }
     }
-let [before, after] = [1, 2].map(|seconds| Action::Wait(Span::seconds(seconds)));
-let alone = |fault: &Action| match fault {
-Action::Server(ServerAction::Kill(_) | ServerAction::Crash(_)) => vec![before.clone(), fault.clone()],
-_ => vec![before.clone(), fault.clone(), after.clone()],
-};
+    let [before, after] = [1, 2].map(|seconds| Action::Wait(Span::seconds(seconds)));
+    let alone = |fault: &Action| match fault {
+        Action::Server(ServerAction::Kill(_) | ServerAction::Crash(_)) => vec![before.clone(), fault.clone()],
+        _ => vec![before.clone(), fault.clone(), after.clone()],
+    };
     faults.into_iter().map(alone).filter(|single| single.len() < actions.len()).collect()
 }
 
@@ -212,9 +214,9 @@ fn may_be_fault(action: &Action) -> bool {
     use LinkAction::*;
     use ServerAction::*;
     match action {
-Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset) => false,
-Action::Server(CancelCrash(_) | Restart(_) | RestartWithoutWait(_) | Resume(_) | Disk(..)) => false,
-_ => matches!(action, Action::Link(_) | Action::Server(_)),
+        Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset) => false,
+        Action::Server(CancelCrash(_) | Restart(_) | RestartWithoutWait(_) | Resume(_) | Disk(..)) => false,
+        _ => matches!(action, Action::Link(_) | Action::Server(_)),
     }
 }
 
@@ -232,7 +234,9 @@ pub fn renumbered(actions: &[Action]) -> Vec<Action> {
     let (mut actions, mut operations, mut values) = (actions.to_vec(), Vec::new(), Vec::new());
     for action in &mut actions {
         let Action::Operation(operation) = action else { continue };
-if let Some(id) = &mut operation.async_id { renumber(id, &mut operations); }
+        if let Some(id) = &mut operation.async_id {
+            renumber(id, &mut operations);
+        }
         match &mut operation.request {
             KeyRequest::Get => {}
             KeyRequest::Put(value) => renumber(value, &mut values),
@@ -258,38 +262,38 @@ fn renumber(number: &mut u64, seen: &mut Vec<u64>) {
 mod tests {
     use super::*;
     use crate::action::script_of;
-use crate::action::tests::{servers, wait_ms};
+    use crate::action::tests::{servers, wait_ms};
 
-fn simpler(action: impl Into<Action>) -> Vec<String> {
-simpler_actions(&action.into()).concat().iter().map(ToString::to_string).collect()
-}
+    fn simpler(action: impl Into<Action>) -> Vec<String> {
+        simpler_actions(&action.into()).concat().iter().map(ToString::to_string).collect()
+    }
 
-fn operation(async_id: Option<u64>, request: KeyRequest) -> Action {
-Action::Operation(KeyOperation { client: NodeName::client(1), key: 'x', request, async_id })
-}
+    fn operation(async_id: Option<u64>, request: KeyRequest) -> Action {
+        Action::Operation(KeyOperation { client: NodeName::client(1), key: 'x', request, async_id })
+    }
 
-#[test]
-fn options_numbers_and_nodes_are_taken_away() {
-let cluster = ClusterSetup { servers: 2, lacks_prevotes: true, ..Default::default() };
-assert_eq!(simpler(Action::Cluster(cluster)), ["cluster servers=1 prevote=off", "cluster servers=2"]);
-let links = SelectedLinks::one_way(servers(&[1]), servers(&[2, 3]));
-assert_eq!(simpler(LinkAction::Cut(links)), ["cut s1 -> s3", "cut s1 -> s2"]);
-assert_eq!(simpler(wait_ms(4)), ["wait 1ms", "wait 2ms"]);
-let duplicate = LinkAction::Duplicate { percent: 30, lag: Some(Span::milliseconds(2)) };
-assert_eq!(simpler(duplicate), ["duplicate * * 30%", "duplicate * * 30% after 1ms"]);
-let sends = CrashTrigger::Sends { kind: "a".into(), to: SelectedNodes::All, is_before: true };
-let crash = ServerAction::CrashAt(NodeName::server(1), sends);
-assert_eq!(simpler(crash), ["crash s1", "crash s1 when sends a to *"]);
-let cas = operation(Some(2), KeyRequest::Cas { from: 1, to: 2 });
-assert_eq!(simpler(cas), ["cas c1 x v1 v2", "async o2 = put c1 x v2"]);
-let workload = WorkloadSetup { name: "lin-kv".to_owned(), rate: 1, time: Span::seconds(16), clients: None };
-assert_eq!(simpler(Action::Workload(workload)), [""; 0], "the time follows the faults");
-}
+    #[test]
+    fn options_numbers_and_nodes_are_taken_away() {
+        let cluster = ClusterSetup { servers: 2, lacks_prevotes: true, ..Default::default() };
+        assert_eq!(simpler(Action::Cluster(cluster)), ["cluster servers=1 prevote=off", "cluster servers=2"]);
+        let links = SelectedLinks::one_way(servers(&[1]), servers(&[2, 3]));
+        assert_eq!(simpler(LinkAction::Cut(links)), ["cut s1 -> s3", "cut s1 -> s2"]);
+        assert_eq!(simpler(wait_ms(4)), ["wait 1ms", "wait 2ms"]);
+        let duplicate = LinkAction::Duplicate { percent: 30, lag: Some(Span::milliseconds(2)) };
+        assert_eq!(simpler(duplicate), ["duplicate * * 30%", "duplicate * * 30% after 1ms"]);
+        let sends = CrashTrigger::Sends { kind: "a".into(), to: SelectedNodes::All, is_before: true };
+        let crash = ServerAction::CrashAt(NodeName::server(1), sends);
+        assert_eq!(simpler(crash), ["crash s1", "crash s1 when sends a to *"]);
+        let cas = operation(Some(2), KeyRequest::Cas { from: 1, to: 2 });
+        assert_eq!(simpler(cas), ["cas c1 x v1 v2", "async o2 = put c1 x v2"]);
+        let workload = WorkloadSetup { name: "lin-kv".to_owned(), rate: 1, time: Span::seconds(16), clients: None };
+        assert_eq!(simpler(Action::Workload(workload)), [""; 0], "the time follows the faults");
+    }
 
-#[test]
-fn operations_and_values_are_numbered_from_one() {
-let cas = operation(None, KeyRequest::Cas { from: 7, to: 12 });
-let actions = [operation(Some(7), KeyRequest::Put(7)), cas, operation(Some(13), KeyRequest::Get)];
-assert_eq!(script_of(&renumbered(&actions)), "async o1 = put c1 x v1\ncas c1 x v1 v2\nasync o2 = get c1 x\n");
+    #[test]
+    fn operations_and_values_are_numbered_from_one() {
+        let cas = operation(None, KeyRequest::Cas { from: 7, to: 12 });
+        let actions = [operation(Some(7), KeyRequest::Put(7)), cas, operation(Some(13), KeyRequest::Get)];
+        assert_eq!(script_of(&renumbered(&actions)), "async o1 = put c1 x v1\ncas c1 x v1 v2\nasync o2 = get c1 x\n");
     }
 }

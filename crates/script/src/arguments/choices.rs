@@ -18,7 +18,7 @@ pub trait Choices: 'static {
     /// The type of the values. It is `Self`, unless that type belongs to another crate.
     type Chosen: 'static;
 
-    /// Returns the words with their values, in the order in which mistakes list them.
+    /// Returns the words with their values, in the order in which errors list them.
     fn choices() -> Vec<Choice<Self::Chosen>>;
 }
 
@@ -64,9 +64,10 @@ impl<T: Choices> ParameterKind for T {
     fn usage(_name: &str) -> String {
         let choices = <Self as ParameterKind>::choices();
         // Choices of several words need parentheses to show where each begins and ends.
-        match choices.iter().any(|choice| choice.contains(' ')) {
-            true => format!("({})", choices.join(" | ")),
-            false => choices.join("|"),
+        if choices.iter().any(|choice| choice.contains(' ')) {
+            format!("({})", choices.join(" | "))
+        } else {
+            choices.join("|")
         }
     }
 
@@ -155,11 +156,12 @@ impl<'r> ArgumentReader<'r> {
             let meant = nearest_choice(word.text, choices.iter().copied());
             let invalid = format!("invalid argument {} for `{}`", in_backquotes(word.text), reader.typed);
             let expected = format!("expected {}", super::phrases::alternatives(choices.iter().copied()));
-            let mistake = match choices.len() <= CHOICES_IN_MESSAGE {
-                true => Diagnostic::new(format!("{invalid}; {expected}"), place),
-                false => Diagnostic::new(invalid, place).help(expected),
+            let error = if choices.len() <= CHOICES_IN_MESSAGE {
+                Diagnostic::new(format!("{invalid}; {expected}"), place)
+            } else {
+                Diagnostic::new(invalid, place).help(expected)
             };
-            mistake.label("invalid value").did_you_mean(meant)
+            error.label("invalid value").did_you_mean(meant)
         });
     }
 }

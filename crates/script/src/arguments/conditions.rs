@@ -7,7 +7,7 @@ use std::fmt;
 
 use splitbrain_core::base::NodeName;
 
-use crate::arguments::kind::{parameter_kinds, with_text};
+use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::links::EVERYBODY;
 use crate::arguments::reader::ArgumentReader;
 use crate::reference::NodeReference;
@@ -36,17 +36,8 @@ pub struct MessagePattern {
 pub struct SendingPoint {
     /// The message.
     pub message: MessagePattern,
-    /// Whether the point is before or after the sending. `None` stands for after.
-    pub side: Option<OutputSide>,
-}
-
-/// A side of the moment at which a node sends a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OutputSide {
-    /// The message is not sent yet.
-    Before,
-    /// The message was sent.
-    After,
+    /// Whether the point is after the sending, which is the default.
+    pub is_sent: bool,
 }
 
 impl MessagePattern {
@@ -54,13 +45,6 @@ impl MessagePattern {
     #[must_use]
     pub fn recipient(&self) -> Option<NodeName> {
         self.to.map(|reference| reference.name)
-    }
-}
-
-impl OutputSide {
-    /// Returns the side for a word.
-    fn of(word: &str) -> Option<Self> {
-        [Self::Before, Self::After].into_iter().find(|side| side.to_string() == word)
     }
 }
 
@@ -81,28 +65,12 @@ impl fmt::Display for MessagePattern {
     }
 }
 
-impl fmt::Display for SendingPoint {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}", self.message)?;
-        self.side.map_or(Ok(()), |side| write!(formatter, " {side}"))
-    }
-}
-
-impl fmt::Display for OutputSide {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Before => "before",
-            Self::After => "after",
-        })
-    }
-}
-
 parameter_kinds! {
     WhenCondition: WhenCondition, Condition, |_| "A (sends TYPE to B | dies)".to_owned() => |reader, _, word| {
         reader.condition(word).map(with_text)
     };
     SendingPoint: SendingPoint, Phrase, |_| "sends TYPE to B [before|after]".to_owned() => |reader, _, word| {
-        reader.sending_point(word).map(with_text)
+        reader.sending_point(word)
     };
 }
 
@@ -129,26 +97,25 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses a point before or after the sending of a message.
-    fn sending_point(&mut self, word: &Word<'r>) -> Option<SendingPoint> {
+    fn sending_point(&mut self, word: &Word<'r>) -> ReadValue<SendingPoint> {
         if word.text != "sends" {
             return self.refuse_rest("sends", word);
         }
         let message = self.message_pattern(word, None)?;
-        let side = self.peek().and_then(|word| OutputSide::of(word.text));
-        if side.is_some() {
+        let side = self.peek().map(|word| word.text).filter(|word| ["before", "after"].contains(word));
+        let mut text = message.to_string();
+        if let Some(side) = side {
             self.next_word();
+            text.extend([" ", side]);
         }
-        Some(SendingPoint { message, side })
+        Some((SendingPoint { message, is_sent: side != Some("before") }, text))
     }
 
     /// Parses the type and the recipient of a message, which follow `sends`. If `end` is given, that character must
     /// follow them.
     fn message_pattern(&mut self, sends: &Word<'r>, end: Option<char>) -> Option<MessagePattern> {
         let kind = self.word_behind(sends, "TYPE to B")?;
-        let to = self.word_behind(&kind, "to")?;
-        if to.text != "to" {
-            return self.refuse_rest("to", &to);
-        }
+        let to = self.keyword_behind(&kind, "to")?;
         let mut recipient = self.word_behind(&to, "B")?;
         if let Some(end) = end {
             recipient = self.cut_at(end, &recipient)?;

@@ -262,7 +262,7 @@ impl<'r> ArgumentReader<'r> {
             "alive" => self.server_behind(subject).map(|(server, _)| Claim::Alive(server)),
             "answered" => {
                 let name = self.word_behind(subject, "NAME")?;
-                self.has_begun(&name).then(|| Claim::Answered(name.text.to_owned()))
+                if self.has_begun(&name) { Some(Claim::Answered(name.text.to_owned())) } else { None }
             }
             "exec" => self.exec_claim(subject, sense),
             "output" => {
@@ -276,7 +276,7 @@ impl<'r> ArgumentReader<'r> {
                 let word = self.word_behind(subject, "NODES")?;
                 self.listed_targets(None, &word).map(Claim::Exit)
             }
-            _ if self.lacks_blanks(subject) => None,
+            _ if self.lacks_spaces(subject) => None,
             _ => {
                 self.report(subject.range.clone(), |_, place| {
                     Diagnostic::new(format!("unknown assertion {}", in_backquotes(subject.text)), place)
@@ -301,10 +301,8 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses the key or value after the word `before`. Returns its word and its text.
     fn datum_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<(Word<'r>, String)> {
-        let Some(word) = self.next(if self.reads_quotes { Syntax::Datum } else { Syntax::Word }) else {
-            self.report_missing_after(before, missing);
-            return None;
-        };
+        let word =
+            self.argument_behind(before, if self.reads_quotes { Syntax::Datum } else { Syntax::Word }, missing)?;
         let text = self.quoted_datum(&word).unwrap_or_else(|| word.text.to_owned());
         Some((word, text))
     }
@@ -313,10 +311,7 @@ impl<'r> ArgumentReader<'r> {
     fn exec_claim(&mut self, subject: &Word<'r>, sense: ClaimSense) -> Option<Claim> {
         let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
         let nodes = self.listed_targets(None, &node);
-        let Some(command) = self.next(Syntax::Text) else {
-            self.report_missing_after(&node, "\"COMMAND\"");
-            return None;
-        };
+        let command = self.argument_behind(&node, Syntax::Text, "\"COMMAND\"")?;
         let (words, text) = self.command_line("COMMAND", &command)?;
         let wanted = self.wanted_output(&command, sense)?;
         Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
@@ -329,10 +324,7 @@ impl<'r> ArgumentReader<'r> {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
         }
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
-        let Some(word) = self.next(if is_quoted { Syntax::Text } else { Syntax::Word }) else {
-            self.report_missing_after(&relation, "TEXT");
-            return None;
-        };
+        let word = self.argument_behind(&relation, if is_quoted { Syntax::Text } else { Syntax::Word }, "TEXT")?;
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
         let condition = |text: &str| match relation.text {
             "==" => Ok(WantedOutput::Equal(text.to_owned())),
@@ -362,7 +354,7 @@ impl<'r> ArgumentReader<'r> {
             return self.server_behind(&equals).map(|(server, _)| Claim::Leader(server));
         }
         let count = self.word_behind(subject, "count")?;
-        if self.lacks_blanks(&count) {
+        if self.lacks_spaces(&count) {
             return None;
         }
         let equals = self.equals_behind(&count, "N")?;
@@ -372,10 +364,7 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `equal`, and the servers after it, if there are any.
     fn equal_servers(&mut self, subject: &Word<'r>) -> Option<Vec<Target>> {
-        let equal = self.word_behind(subject, "equal")?;
-        if equal.text != "equal" {
-            return self.refuse_in_place_of("equal", &equal);
-        }
+        self.keyword_behind(subject, "equal")?;
         // The next word may belong to another parameter of the command instead of being a list of servers.
         let goes_on = |word: &Word<'_>| {
             word.text.starts_with('"') || self.not_given().any(|parameter| parameter.keyword() == Some(word.text))
@@ -390,10 +379,7 @@ impl<'r> ArgumentReader<'r> {
     /// Parses `chain S prefix-of S`.
     fn prefix_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
         let (of, word) = self.server_behind(subject)?;
-        let prefix = self.word_behind(&word, "prefix-of")?;
-        if prefix.text != "prefix-of" {
-            return self.refuse_in_place_of("prefix-of", &prefix);
-        }
+        let prefix = self.keyword_behind(&word, "prefix-of")?;
         let (whole, word) = self.server_behind(&prefix)?;
         if of.name == whole.name {
             let expected = "a chain is always a prefix of itself; expected a different server";
@@ -413,10 +399,10 @@ impl<'r> ArgumentReader<'r> {
         match self.next_word() {
             Some(word) if word.text == "==" => Some(word),
             Some(word) if word.text.starts_with("==") => {
-                self.lacks_blanks(&word);
+                self.lacks_spaces(&word);
                 None
             }
-            _ if self.lacks_blanks(before) => None,
+            _ if self.lacks_spaces(before) => None,
             Some(word) => self.refuse_in_place_of(&format!("== {behind}"), &word),
             None => {
                 self.report_missing_after(before, &format!("== {behind}"));
@@ -426,7 +412,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns whether `==` is a part of the word instead of a word of its own. If it is, that is reported.
-    fn lacks_blanks(&mut self, word: &Word<'_>) -> bool {
+    fn lacks_spaces(&mut self, word: &Word<'_>) -> bool {
         let Some((one, other)) = word.text.split_once("==") else { return false };
         let written = format!("{one} == {other}");
         self.refuse::<()>(word, "needs spaces around `==`", format!("expected `{}`", written.trim()));

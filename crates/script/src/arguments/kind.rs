@@ -30,11 +30,11 @@ pub trait ParameterKind: 'static {
         None
     }
 
-    /// Parses the argument that begins with `word`. Mistakes mention it as `name`.
+    /// Parses the argument that begins with `word`. Errors mention it as `name`.
     fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value>;
 }
 
-/// The value of an argument, and its canonical text without quotes around it. `None` if the argument has a mistake,
+/// The value of an argument, and its canonical text without quotes around it. `None` if the argument has an error,
 /// which was reported.
 pub type ReadValue<T> = Option<(T, String)>;
 
@@ -90,12 +90,7 @@ macro_rules! parameter_kinds {
                 name: &str,
                 word: &$crate::words::Word<'r>,
             ) -> $crate::ReadValue<$value> {
-                type Read<'r> = fn(
-                    &mut $crate::ArgumentReader<'r>,
-                    &str,
-                    &$crate::words::Word<'r>,
-                ) -> $crate::ReadValue<$value>;
-                let read: Read<'r> = $read;
+                let read: fn(&mut $crate::ArgumentReader<'r>, &str, &$crate::words::Word<'r>) -> _ = $read;
                 read(reader, name, word)
             }
         }
@@ -121,7 +116,7 @@ pub trait Arguments: Sized + 'static {
     /// Returns the parameters, one for each field.
     fn parameters() -> Vec<Parameter>;
 
-    /// Parses the arguments. Returns `None` if one has a mistake, which was reported.
+    /// Parses the arguments. Returns `None` if one has an error, which was reported.
     fn read(reader: &mut ArgumentReader<'_>) -> Option<Self>;
 }
 

@@ -82,13 +82,9 @@ impl LinkSelector {
     /// Returns the two ends if each is a single node.
     #[must_use]
     pub fn single(&self) -> Option<(NodeName, NodeName)> {
-        match (&self.from, &self.to) {
-            (LinkEnd::Nodes(from), LinkEnd::Nodes(to)) => match (from.as_slice(), to.as_slice()) {
-                ([Target::Node(from)], [Target::Node(to)]) => Some((from.name, to.name)),
-                _ => None,
-            },
-            (LinkEnd::All, _) | (_, LinkEnd::All) => None,
-        }
+        let (LinkEnd::Nodes(from), LinkEnd::Nodes(to)) = (&self.from, &self.to) else { return None };
+        let ([Target::Node(from)], [Target::Node(to)]) = (&from[..], &to[..]) else { return None };
+        Some((from.name, to.name))
     }
 }
 
@@ -215,15 +211,15 @@ impl<'r> ArgumentReader<'r> {
     fn links(&mut self, first: &Word<'r>) -> Option<LinkSelector> {
         let from = self.link_end(first);
         let Some(mut second) = self.next_word() else {
-            match self.line.is_by_hand() {
+            let (before, missing) = if self.line.is_standalone() {
                 // The first end is the node of the console, which is not typed.
-                true => self.report_missing_after(&Word::at(first.range.start, self.typed), "DEST"),
-                false if first.text.ends_with(',') => {
-                    let list = &self.line.text[first.range.start..self.words.end];
-                    self.report_missing_after(&Word::at(first.range.start, list), "B");
-                }
-                false => self.report_missing_after(first, "B"),
-            }
+                (self.typed, "DEST")
+            } else if first.text.ends_with(',') {
+                (&self.line.text[first.range.start..self.words.end], "B")
+            } else {
+                (first.text, "B")
+            };
+            self.report_missing_after(&Word::at(first.range.start, before), missing);
             return None;
         };
         let mut ways = LinkWays::Both;
@@ -232,7 +228,7 @@ impl<'r> ArgumentReader<'r> {
             second = self.word_behind(&second, "B")?;
         }
         let to = self.link_end(&second);
-        // `?` comes only here, so that mistakes at both ends are reported.
+        // `?` comes only here, so that errors at both ends are reported.
         let links = LinkSelector { from: from?, to: to?, ways };
         if let Some((from, to)) = links.single() {
             self.check_ends(&(from, first.range.clone()), &(to, second.range));
@@ -242,7 +238,9 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses one end of links: a node, several separated by commas, or `*`.
     fn link_end(&mut self, word: &Word<'r>) -> Option<LinkEnd> {
-        if let Some((one, other)) = word.text.split_once(ARROW).filter(|_| word.text != ARROW) {
+        if word.text != ARROW
+            && let Some((one, other)) = word.text.split_once(ARROW)
+        {
             let expected = format!("expected spaces around the arrow: `{one} {ARROW} {other}`");
             self.refuse::<()>(word, "is not a valid link endpoint", expected);
             self.skip_rest();

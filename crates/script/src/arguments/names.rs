@@ -25,7 +25,7 @@ const TRANSCRIPT: &str = "transcript";
 impl ArgumentReader<'_> {
     fn new_operation(&mut self, word: &Word<'_>) -> ReadValue<String> {
         let name = self.cut_at('=', word)?;
-        let is_name = name.text.starts_with(|letter: char| letter.is_ascii_alphabetic())
+        let is_name = name.text.starts_with(|c: char| c.is_ascii_alphabetic())
             && name.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
         if !is_name {
             let expected = "expected a letter, then letters, digits, _ or -";
@@ -34,7 +34,7 @@ impl ArgumentReader<'_> {
             }
             return self.refuse(&name, "is not a valid operation name", expected);
         }
-        self.new_name(NameUse::Begins, &name, |mistake| mistake)
+        self.new_name(NameUse::Begins, &name)
     }
 
     fn begun_operation(&mut self, word: &Word<'_>) -> ReadValue<String> {
@@ -67,26 +67,21 @@ impl ArgumentReader<'_> {
         if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
             return self.refuse(word, "is reserved and cannot be used as a snapshot name", "choose another name");
         }
-        self.new_name(NameUse::Snapshot, word, |mistake| {
-            mistake.help("snapshot names become file names, so each must be unique, ignoring letter case")
-        })
+        self.new_name(NameUse::Snapshot, word)
     }
 
     /// Records a name that the line defines, and reports it if an earlier line defined it in the same way.
-    fn new_name(
-        &mut self,
-        way: NameUse,
-        name: &Word<'_>,
-        explain: impl FnOnce(Diagnostic) -> Diagnostic,
-    ) -> ReadValue<String> {
+    fn new_name(&mut self, way: NameUse, name: &Word<'_>) -> ReadValue<String> {
         // Golden files whose names differ only in case would be one file on macOS and Windows.
         let key = if way == NameUse::Snapshot { name.text.to_ascii_lowercase() } else { name.text.to_owned() };
         if let Some(first) = self.known.first_use(way, &key) {
             let things = if way == NameUse::Snapshot { "snapshots" } else { "operations" };
             self.report(name.range.clone(), |_, place| {
-                explain(Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place))
+                let error = Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place)
                     .label("used again here")
-                    .also(first, "the name is first used here")
+                    .also(first, "the name is first used here");
+                let help = "snapshot names become file names, so each must be unique, ignoring letter case";
+                if way == NameUse::Snapshot { error.help(help) } else { error }
             });
         }
         self.parsed.new_names.others.push((way, key));

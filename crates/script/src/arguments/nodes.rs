@@ -53,7 +53,7 @@ parameter_kinds! {
     };
     /// Servers separated by commas, by name or by role, and also clients if these run a user program.
     Programs: Vec<Target>, Nodes => |reader, _, word| {
-        let kind = (!reader.known.has_client_programs()).then_some(NodeKind::Server);
+        let kind = if reader.known.has_client_programs() { None } else { Some(NodeKind::Server) };
         reader.listed_targets(kind, word).map(|targets| several(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.
@@ -63,7 +63,7 @@ parameter_kinds! {
     /// Servers separated by spaces or commas, up to the end of the line, by name or by role.
     ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, _, word| {
         let words = reader.take_rest(word);
-        reader.targets(Some(NodeKind::Server), words).map(|targets| several(targets, " "))
+        reader.targets(Some(NodeKind::Server), &words).map(|targets| several(targets, " "))
     };
 }
 
@@ -91,10 +91,8 @@ impl<'r> ArgumentReader<'r> {
         let name = NodeName { kind, number: id.number };
         let misnamed = id.kind.filter(|typed| *typed != kind);
         if let Some(typed) = misnamed {
-            self.report(word.range.clone(), |reader, place| {
-                let message = format!("`{}` names a {typed}, but `{}` adds a {kind}", word.text, reader.typed);
-                Diagnostic::new(message, place).label(format!("expected {} or {name}", id.number))
-            });
+            let message = format!("`{}` names a {typed}, but `{}` adds a {kind}", word.text, self.typed);
+            self.report_at(word.range.clone(), &message, &format!("expected {} or {name}", id.number));
         } else if let Some(first) = self.known.nodes.conflicting_node(name) {
             self.report(word.range.clone(), |_, place| {
                 let message =
@@ -165,17 +163,13 @@ impl<'r> ArgumentReader<'r> {
     /// Parses the nodes or roles of the list with commas that begins with `first`.
     pub(super) fn listed_targets(&mut self, wanted: Option<NodeKind>, first: &Word<'r>) -> Option<Vec<Target>> {
         let words = self.comma_separated(first);
-        self.targets(wanted, words)
+        self.targets(wanted, &words)
     }
 
     /// Parses nodes of the kind `wanted`, or of any kind, by name or by role.
-    pub(super) fn targets(
-        &mut self,
-        wanted: Option<NodeKind>,
-        words: impl IntoIterator<Item = Word<'r>>,
-    ) -> Option<Vec<Target>> {
-        // All words are parsed before the results are combined, so that each mistake is reported.
-        let read: Vec<_> = words.into_iter().map(|word| self.target(wanted, &word)).collect();
+    fn targets(&mut self, wanted: Option<NodeKind>, words: &[Word<'r>]) -> Option<Vec<Target>> {
+        // All words are parsed before the results are combined, so that each error is reported.
+        let read: Vec<_> = words.iter().map(|word| self.target(wanted, word)).collect();
         read.into_iter().collect()
     }
 

@@ -86,7 +86,7 @@ const DECIMAL_PLACES: usize = 3;
 
 /// Parses a number of 64 bits. Unlike `parse`, refuses a leading `+`.
 fn whole_number(text: &str) -> Option<u64> {
-    text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
+    if text.starts_with('+') { None } else { text.parse().ok() }
 }
 
 impl ArgumentReader<'_> {

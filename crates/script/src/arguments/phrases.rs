@@ -1,8 +1,15 @@
 //! Phrases that error messages use for the parts of a usage line.
 
+use std::borrow::Borrow;
+
+/// Returns the label for a word in whose place only these are valid.
+pub(crate) fn expected_one_of(valid: &[impl Borrow<str>]) -> String {
+    if valid.is_empty() { "not expected here".to_owned() } else { format!("expected {}", valid.join(" or ")) }
+}
+
 /// Returns whether this part of a usage line is a single placeholder, such as `KEY` or `"TEXT"`.
 fn is_placeholder(shown: &str) -> bool {
-    shown.chars().all(|letter| letter.is_ascii_uppercase() || letter == '"')
+    shown.chars().all(|c| c.is_ascii_uppercase() || c == '"')
 }
 
 /// Puts a part of a usage line in backquotes, so that it is not read as prose. A single placeholder needs none.

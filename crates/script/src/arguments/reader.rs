@@ -1,6 +1,6 @@
 //! Parses the words after a command's name, one parameter after the other.
 //!
-//! Every word is checked, even after a mistake in an earlier one. Mistakes are added to the diagnostics; a command is
+//! Every word is checked, even after an error in an earlier one. Errors are added to the diagnostics; a command is
 //! valid only if there were none.
 
 use std::ops::Range;
@@ -62,7 +62,7 @@ pub struct ArgumentReader<'r> {
     pub(super) console: Option<ConsoleForm>,
     pub(super) known: &'r KnownNames,
     pub(super) diagnostics: &'r mut Diagnostics,
-    /// The number of mistakes before the arguments of this line.
+    /// The number of errors before the arguments of this line.
     earlier: usize,
     pub(super) first_end: Option<(NodeName, Range<usize>)>,
     /// Whether quotes enclose keys and values, instead of being part of them.
@@ -82,7 +82,7 @@ impl<'r> ArgumentReader<'r> {
         let TypedCommand { line, node, name } = typed;
         let FoundCommand { entry, console, end, typed_name } = found;
         let (line, console, command) = (*line, *console, &entry.info);
-        // A parenthesis after a blank may begin the first argument, if that can be a key that is a tuple. But if one
+        // A parenthesis after a space may begin the first argument, if that can be a key that is a tuple. But if one
         // pair of parentheses encloses the rest of the line, and there are further parameters, it encloses the
         // arguments.
         let may_be_datum = match typed_parameters(command, console) {
@@ -99,7 +99,7 @@ impl<'r> ArgumentReader<'r> {
         }
         let count = command.parameters.len();
         let parsed = ParsedLine { arguments: vec![None; count], keys: vec![None; count], ..ParsedLine::default() };
-        let node = node.as_ref().filter(|_| console.is_some());
+        let node = if console.is_some() { node.as_ref() } else { None };
         Self {
             command,
             typed: typed_name,
@@ -164,11 +164,22 @@ impl<'r> ArgumentReader<'r> {
 
     /// Returns the next word, which must be there. If it is not, reports that `missing` must follow `before`.
     pub(super) fn word_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<Word<'r>> {
-        let word = self.next_word();
+        self.argument_behind(before, Syntax::Word, missing)
+    }
+
+    /// Returns the next word in this syntax. If there is none, reports that `missing` must follow `before`.
+    pub(super) fn argument_behind(&mut self, before: &Word<'_>, syntax: Syntax, missing: &str) -> Option<Word<'r>> {
+        let word = self.next(syntax);
         if word.is_none() {
             self.report_missing_after(before, missing);
         }
         word
+    }
+
+    /// Returns the next word, which must be `keyword`. Another one is reported, and the words after it are skipped.
+    pub(super) fn keyword_behind(&mut self, before: &Word<'_>, keyword: &str) -> Option<Word<'r>> {
+        let word = self.word_behind(before, keyword)?;
+        if word.text == keyword { Some(word) } else { self.refuse_rest(keyword, &word) }
     }
 
     /// Returns the next word without consuming it.
@@ -273,7 +284,7 @@ impl<'r> ArgumentReader<'r> {
         true
     }
 
-    /// Replaces the mistake about a missing word if the first word is no node: `put a 1` lacks its client, not its
+    /// Replaces the error about a missing word if the first word is no node: `put a 1` lacks its client, not its
     /// value.
     fn explain_missing_node(&mut self) {
         let Some(node) = self.command.parameters.first().filter(|first| first.syntax == Syntax::Node) else { return };
@@ -284,16 +295,16 @@ impl<'r> ArgumentReader<'r> {
         }
         let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
         let (place, noun) = (self.line.place(at..at), super::phrases::described(&name));
-        let mistake = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
+        let error = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));
-        self.diagnostics.replace_since(self.earlier, || mistake);
+        self.diagnostics.replace_since(self.earlier, || error);
     }
 
     /// Finds the beginning of the nested command, after the `before` other arguments.
     fn find_nested(&mut self, before: usize) {
         if self.parsed.arguments[..before].contains(&None) {
-            // An argument before the nested command has a mistake, so that the beginning of the command is unknown.
+            // An argument before the nested command has an error, so that the beginning of the command is unknown.
             self.skip_rest();
         } else if !self.words.are_plain() {
             self.report_nested_in_parentheses();
@@ -356,7 +367,7 @@ impl<'r> ArgumentReader<'r> {
         let is_meant = |known: &Parameter| known.syntax == Syntax::Text && known.key() == Some(key);
         let Some(index) = self.command.parameters.iter().position(is_meant) else { return false };
         self.note_key(index, Word::at(word.range.start, key));
-        // Parsing again from the character after `=` lets quotes enclose blanks.
+        // Parsing again from the character after `=` lets quotes enclose spaces.
         self.words.at = word.range.start + key.len() + 1;
         let Some(text) = self.next(Syntax::Text) else { return true };
         let said = text.value.clone().unwrap_or_else(|| Value::text(value));
@@ -373,7 +384,7 @@ impl<'r> ArgumentReader<'r> {
     fn read_at_end(&mut self, fields: &mut [FieldReader<'_>]) -> bool {
         let last = self.command.parameters.iter().position(|parameter| parameter.place == ArgumentPosition::AtEnd);
         let begins = self.peek().is_some_and(|word| word.text.starts_with('"'));
-        let Some(index) = last.filter(|_| begins) else { return false };
+        let (Some(index), true) = (last, begins) else { return false };
         if let Some(word) = self.next(Syntax::Text) {
             self.fill(fields, index, &word);
         }
@@ -437,7 +448,7 @@ impl<'r> ArgumentReader<'r> {
         self.report_missing(left);
     }
 
-    /// Skips the value that a user separated from the key `word` by blanks around the `=`: `servers = 3`. The mistake
+    /// Skips the value that a user separated from the key `word` by spaces around the `=`: `servers = 3`. The error
     /// was reported.
     fn skip_detached_value(&mut self, word: &Word<'_>) {
         let mut is_open = word.text.ends_with('=');

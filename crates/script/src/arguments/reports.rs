@@ -1,13 +1,13 @@
-//! Creates the mistakes about words that do not fit their command.
+//! Creates the errors about words that do not fit their command.
 //!
 //! Deliberately missing: the decision that they do not fit.
 
 use std::fmt::Display;
 use std::ops::Range;
 
-use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NodeKind, NodeName, counted};
 
-use crate::arguments::phrases::{described, enumerated, marked};
+use crate::arguments::phrases::{described, enumerated, expected_one_of, marked};
 use crate::arguments::reader::{ArgumentReader, typed_parameters};
 use crate::arguments::texts::{LITERALS_HELP, correct_literal, explain_literal};
 use crate::diagnostic::Diagnostic;
@@ -19,37 +19,37 @@ use crate::reference::SourceSpan;
 use crate::words::{SEPARATORS, Word, WordError};
 
 impl ArgumentReader<'_> {
-    /// Reports the mistake that `make` returns for these bytes of the line. The usage of the command is appended to its
+    /// Reports the error that `make` returns for these bytes of the line. The usage of the command is appended to its
     /// help.
     pub(super) fn report(&mut self, range: Range<usize>, make: impl FnOnce(&Self, SourceSpan) -> Diagnostic) {
-        // Mistakes that are not shown are only counted: computing a suggestion costs more than parsing the line.
-        let made = self.diagnostics.keeps().then(|| {
-            let made = make(self, self.line.place(range));
-            let mut hint = self.line.hint(self.command, self.console);
-            if self.console.is_some() && !self.line.is_by_hand() {
-                // A console may know the command by another name than scripts do.
-                hint = hint.replacen(self.command.name, self.typed, 1);
-            }
-            let help = match &made.help {
-                Some(help) => format!("{}\n{hint}", help.trim_end_matches('\n')),
-                None => hint,
-            };
-            made.help(help)
-        });
+        // Errors that are not shown are only counted: computing a suggestion costs more than parsing the line.
+        let made =
+            if self.diagnostics.keeps() { Some(self.with_hint(make(self, self.line.place(range)))) } else { None };
         self.diagnostics.add_made(made);
     }
 
-    /// Reports a word. `what` describes the mistake, and `label` the correction.
+    fn with_hint(&self, error: Diagnostic) -> Diagnostic {
+        let mut hint = self.line.hint(self.command, self.console);
+        if self.console.is_some() && !self.line.is_standalone() {
+            // A console may know the command by another name than scripts do.
+            hint = hint.replacen(self.command.name, self.typed, 1);
+        }
+        error.more_help(&hint)
+    }
+
+    /// Reports an error whose only help is the usage of the command.
+    pub(super) fn report_at(&mut self, range: Range<usize>, message: &str, label: &str) {
+        self.report(range, |_, place| Diagnostic::new(message, place).label(label));
+    }
+
+    /// Reports a word. `what` describes the error, and `label` the correction.
     pub(super) fn refuse<T>(&mut self, word: &Word<'_>, what: &str, label: impl Display) -> Option<T> {
-        self.report(word.range.clone(), |_, place| {
-            Diagnostic::new(format!("{} {what}", in_backquotes(word.text)), place).label(label.to_string())
-        });
-        None
+        self.refuse_as(word, &format!("{} {what}", in_backquotes(word.text)), &label.to_string())
     }
 
     /// Reports a word with a message that does not begin with it.
     pub(super) fn refuse_as<T>(&mut self, word: &Word<'_>, message: &str, label: &str) -> Option<T> {
-        self.report(word.range.clone(), |_, place| Diagnostic::new(message, place).label(label));
+        self.report_at(word.range.clone(), message, label);
         None
     }
 
@@ -122,12 +122,9 @@ impl ArgumentReader<'_> {
     }
 
     /// Reports what is missing at the end of the line, unless a syntax error already explains it.
-    fn report_at_end(&mut self, shown: &str, message: impl FnOnce(&Self) -> String) {
+    fn report_at_end(&mut self, shown: &str, message: &str) {
         if self.words.error.is_none() {
-            let end = self.words.end;
-            self.report(end..end, |reader, place| {
-                Diagnostic::new(message(reader), place).label(format!("{} expected here", marked(shown)))
-            });
+            self.report_at(self.words.end..self.words.end, message, &format!("{} expected here", marked(shown)));
         }
     }
 
@@ -136,16 +133,15 @@ impl ArgumentReader<'_> {
         let missing = left.into_iter().filter(|parameter| !parameter.is_optional);
         let missing = missing.map(Parameter::called).collect::<Vec<_>>();
         if !missing.is_empty() {
-            self.report_at_end(&missing.join(" "), |reader| {
-                let nouns: Vec<_> = missing.iter().map(String::as_str).map(described).collect();
-                format!("`{}` is missing {}", reader.typed, enumerated(&nouns, "and"))
-            });
+            let nouns: Vec<_> = missing.iter().map(String::as_str).map(described).collect();
+            let message = format!("`{}` is missing {}", self.typed, enumerated(&nouns, "and"));
+            self.report_at_end(&missing.join(" "), &message);
         }
     }
 
     /// Reports that something is missing after the word `before`. `shown` is its text in usage lines.
     pub(super) fn report_missing_after(&mut self, before: &Word<'_>, shown: &str) {
-        self.report_at_end(shown, |_| format!("expected {} after `{}`", described(shown), before.text));
+        self.report_at_end(shown, &format!("expected {} after `{}`", described(shown), before.text));
     }
 
     /// Reports a keyword or key that is given a second time.
@@ -165,21 +161,15 @@ impl ArgumentReader<'_> {
                 continue;
             };
             if missing.contains(&needs) {
-                self.report(range, |_, place| {
-                    Diagnostic::new(format!("`{keyword}` requires `{needs}`"), place)
-                        .label(format!("`{needs}` is missing"))
-                });
+                self.report_at(range, &format!("`{keyword}` requires `{needs}`"), &format!("`{needs}` is missing"));
             }
         }
     }
 
     /// Reports that a command with a nested one is written in parentheses.
     pub(super) fn report_nested_in_parentheses(&mut self) {
-        let end = self.words.end;
-        self.report(end..end, |reader, place| {
-            Diagnostic::new(format!("`{0}(...)` is not allowed; write `{0} ...` instead", reader.typed), place)
-                .label("only the nested command may use parentheses")
-        });
+        let message = format!("`{0}(...)` is not allowed; write `{0} ...` instead", self.typed);
+        self.report_at(self.words.end..self.words.end, &message, "only the nested command may use parentheses");
     }
 
     /// Reports an unknown key. `key` is the part of `word` before its `=`, or all of it.
@@ -197,22 +187,16 @@ impl ArgumentReader<'_> {
             };
             let left = || reader.not_given().filter(|left| left.key().is_some());
             let shown: Vec<_> = left().map(Parameter::called).collect();
-            let label = if shown.is_empty() {
-                "not expected here".to_owned()
-            } else {
-                format!("expected {}", shown.join(" or "))
-            };
+            let label = expected_one_of(&shown);
             Diagnostic::new(message, place).label(label).did_you_mean(nearest(key, left().filter_map(Parameter::key)))
         });
     }
 
     /// Reports that the key `word` has no value, or not even an `=`.
     pub(super) fn report_missing_value(&mut self, word: &Word<'_>, parameter: &Parameter) {
-        self.report(word.range.clone(), |_, place| {
-            let key = word.text.trim_end_matches('=');
-            Diagnostic::new(format!("`{key}` must be followed by `=` and a value, without spaces"), place)
-                .label(format!("expected {}", parameter.called()))
-        });
+        let key = word.text.trim_end_matches('=');
+        let message = format!("`{key}` must be followed by `=` and a value, without spaces");
+        self.report_at(word.range.clone(), &message, &format!("expected {}", parameter.called()));
     }
 
     /// Reports the word `first`, which is none of the `keywords` that may still follow. All words after it are skipped,
@@ -228,35 +212,36 @@ impl ArgumentReader<'_> {
         // Without possible keywords all remaining words are marked, otherwise only the unknown one.
         let range = if keywords.is_empty() { first.range.start..self.words.end } else { first.range.clone() };
         self.report(range, |reader, place| {
-            let mistake = if keywords.is_empty() {
-                let label = if count == 1 { "1 extra argument".to_owned() } else { format!("{count} extra arguments") };
+            let error = if keywords.is_empty() {
+                let label = counted(count, "extra argument");
                 Diagnostic::new(format!("too many arguments for `{}`", reader.typed), place).label(label)
             } else {
                 let message = format!("unexpected argument {} for `{}`", in_backquotes(first.text), reader.typed);
                 // Only the key of a key with its value can be mistyped: `prot=80`.
                 let word = first.text.split_inclusive('=').next().unwrap_or_default();
                 Diagnostic::new(message, place)
-                    .label(format!("expected {}", keywords.join(" or ")))
+                    .label(expected_one_of(keywords))
                     .did_you_mean(nearest(word, keywords.iter().map(String::as_str)))
             };
             let typed = reader.line.text[reader.behind_name..].trim_start_matches([' ', '\t', '(']);
             let typed = typed.split([' ', '\t', ',']).next().unwrap_or_default();
             if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
-                return mistake
+                return error
                     .more_help(&format!("omit `{typed}`: a console command applies to the console's own node"));
             }
             let last = reader.command.parameters.last().map(Parameter::called);
             let takes_several = last.is_some_and(|last| last == "SERVERS" || last == "NODES");
             if takes_several && reader.console.is_none() && NodeId::of(first.text).is_some() {
-                return mistake.more_help("separate several nodes with commas and no spaces: `s1,s2`");
+                return error.more_help("separate several nodes with commas and no spaces: `s1,s2`");
             }
             if keywords.is_empty() && reader.command.parameters.iter().any(|one| one.place == ArgumentPosition::AtEnd) {
-                return mistake.more_help("the quoted message must be the last argument");
+                return error.more_help("the quoted message must be the last argument");
             }
-            // A key or value in quotes with blanks in it probably caused the additional words.
-            match reader.words.saw_ordinary_quote && reader.command.takes_datum() {
-                true => mistake.more_help("if a key or value has spaces, put all of it in one pair of double quotes"),
-                false => mistake,
+            // A key or value in quotes with spaces in it probably caused the additional words.
+            if reader.words.saw_ordinary_quote && reader.command.takes_datum() {
+                error.more_help("if a key or value has spaces, put all of it in one pair of double quotes")
+            } else {
+                error
             }
         });
     }
@@ -265,26 +250,26 @@ impl ArgumentReader<'_> {
     /// one, or a quote or bracket in a word.
     fn report_mark(&mut self, mark: char, range: Range<usize>) {
         self.report(range, |reader, place| {
-            let mistake =
+            let error =
                 |message: &str, label| Diagnostic::new(message.replace('_', &mark.to_string()), place).label(label);
             if !SEPARATORS.contains(&mark) {
-                return mistake("a string that contains `_` must be quoted", "not allowed without quotes");
+                return error("a string that contains `_` must be quoted", "not allowed without quotes");
             }
-            let mistake = mistake("arguments are separated by spaces, not by `_`", "remove this");
+            let error = error("arguments are separated by spaces, not by `_`", "remove this");
             if mark != ',' {
-                return mistake.help(format!("if `{mark}` is part of a key or value, put that key or value in quotes"));
+                return error.help(format!("if `{mark}` is part of a key or value, put that key or value in quotes"));
             }
             let (name, second) = reader.typed.split_once(' ').unwrap_or((reader.typed, ""));
             let parameters = typed_parameters(reader.command, reader.console).iter().map(Parameter::called);
             let words: Vec<_> = std::iter::once(second.to_owned()).chain(parameters).collect();
-            mistake.help(format!("to use commas, write `{name}({})`", words.join(", ").trim_start_matches(", ")))
+            error.help(format!("to use commas, write `{name}({})`", words.join(", ").trim_start_matches(", ")))
         });
     }
 
     /// Reports a syntax error of the line.
     pub(super) fn report_word_error(&mut self, error: &WordError, range: Range<usize>) {
         let (message, label) = match error {
-            WordError::BlankBeforeParenthesis => {
+            WordError::SpaceBeforeParenthesis => {
                 ("the opening parenthesis must directly follow the command name", "remove the space before this")
             }
             WordError::MissingParenthesis => ("the closing parenthesis is missing", "`)` expected here"),
@@ -294,14 +279,14 @@ impl ArgumentReader<'_> {
             WordError::MissingWord => ("the argument list has an empty entry", "expected an argument before this"),
             WordError::MissingComma => ("missing comma between two arguments", "expected a comma before this"),
             WordError::MissingQuote => ("the closing quote is missing", "the string starts here"),
-            WordError::MissingBlank => ("a space must follow the closing quote", "add a space before this"),
+            WordError::MissingSpace => ("a space must follow the closing quote", "add a space before this"),
             WordError::UnknownEscape => {
                 ("only \\\" and \\\\ may follow a backslash in quotes", "write \\\\ for a backslash")
             }
             WordError::Mark(mark) => return self.report_mark(*mark, range),
-            WordError::Literal(flaw) => {
+            WordError::Literal(error) => {
                 return self.report(range, |_, place| {
-                    Diagnostic::new(explain_literal(flaw), place).label(correct_literal(flaw)).help(LITERALS_HELP)
+                    Diagnostic::new(explain_literal(error), place).label(correct_literal(error)).help(LITERALS_HELP)
                 });
             }
         };
@@ -310,13 +295,9 @@ impl ArgumentReader<'_> {
             && self.console.is_none()
             && self.command.takes_datum();
         self.report(range, |_, place| {
-            let mistake = Diagnostic::new(message, place).label(label);
-            match may_be_datum {
-                true => mistake.more_help(
-                    "if a key or value contains a comma or parenthesis, write the command without parentheses",
-                ),
-                false => mistake,
-            }
+            let error = Diagnostic::new(message, place).label(label);
+            let help = "if a key or value contains a comma or parenthesis, write the command without parentheses";
+            if may_be_datum { error.help(help) } else { error }
         });
     }
 }

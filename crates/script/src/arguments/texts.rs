@@ -1,9 +1,10 @@
 //! Parameters that are texts: keys and values, texts for people, and command lines.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 use splitbrain_core::base::OutsideService;
 use splitbrain_core::base::limits::LITERAL_DEPTH;
-use splitbrain_core::base::outside::OutsideServiceError;
 use splitbrain_core::store::Value;
 use splitbrain_core::store::literal::LiteralError;
 
@@ -61,10 +62,8 @@ impl ArgumentReader<'_> {
         }
         // Without quotes, the rest of the line was probably meant as the text.
         self.skip_rest();
-        self.report(word.range.start..self.words.end, |reader, place| {
-            let message = format!("the {name} argument of `{}` must be in double quotes", reader.typed);
-            Diagnostic::new(message, place).label("put this in quotes")
-        });
+        let message = format!("the {name} argument of `{}` must be in double quotes", self.typed);
+        self.report_at(word.range.start..self.words.end, &message, "put this in quotes");
         None
     }
 
@@ -105,36 +104,30 @@ impl ArgumentReader<'_> {
 
     fn outside_services(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<OutsideService>> {
         let (text, _) = self.text(name, word)?;
-        match text.split_whitespace().map(str::parse).collect::<Result<Vec<_>, OutsideServiceError>>() {
-            Err(error) => self.refuse(word, "is not a valid [NAME=]HOST:PORT list", error.to_string()),
-            Ok(services) => {
-                let place = |service: &OutsideService| format!("{}:{}", service.name, service.port);
-                let places: Vec<_> = services.iter().map(place).collect();
-                match places.iter().enumerate().find(|(index, place)| places[..*index].contains(place)) {
-                    Some((_, twice)) => {
-                        let message = format!("`outside` defines the address `{twice}` twice");
-                        self.refuse_as(word, &message, "give each entry its own name or port")
-                    }
-                    None => Some((services, text)),
-                }
-            }
+        let services: Vec<OutsideService> = match text.split_whitespace().map(str::parse).collect() {
+            Ok(services) => services,
+            Err(error) => return self.refuse(word, "is not a valid [NAME=]HOST:PORT list", error),
+        };
+        let mut seen = BTreeSet::new();
+        if let Some(twice) = services.iter().find(|service| !seen.insert((&service.name, service.port))) {
+            let message = format!("`outside` defines the address `{}:{}` twice", twice.name, twice.port);
+            return self.refuse_as(word, &message, "give each entry its own name or port");
         }
+        Some((services, text))
     }
 
     fn variables(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<(String, String)>> {
         let (words, text) = self.command_line(name, word)?;
-        let pair = |word: &String| {
-            let (name, value) = word.split_once('=').filter(|(name, _)| !name.is_empty())?;
-            Some((name.to_owned(), value.to_owned()))
-        };
-        match words.iter().find(|word| pair(word).is_none()) {
-            Some(other) => {
+        let mut variables = Vec::new();
+        for pair in &words {
+            let Some((name, value)) = pair.split_once('=').filter(|(name, _)| !name.is_empty()) else {
                 let expected =
-                    format!("expected NAME=VALUE, found {}; quote a value that contains spaces", in_backquotes(other));
-                self.refuse(word, "is not a valid list of environment variables", expected)
-            }
-            None => Some((words.iter().filter_map(pair).collect(), text)),
+                    format!("expected NAME=VALUE, found {}; quote a value that contains spaces", in_backquotes(pair));
+                return self.refuse(word, "is not a valid list of environment variables", expected);
+            };
+            variables.push((name.to_owned(), value.to_owned()));
         }
+        Some((variables, text))
     }
 }
 
@@ -153,21 +146,21 @@ fn in_place_of_name(name: &str) -> String {
 }
 
 /// Returns the message about an invalid literal, for a person who typed it.
-pub(super) fn explain_literal(flaw: &LiteralError) -> String {
-    match flaw {
+pub(super) fn explain_literal(error: &LiteralError) -> String {
+    match error {
         LiteralError::BareName(name) => format!("expected a Python literal, found the unquoted word `{name}`"),
         LiteralError::UnexpectedCharacter(found) => format!("expected a value, found `{found}`"),
         LiteralError::TooDeeplyNested => {
             format!("lists, tuples, sets and dicts can be nested at most {LITERAL_DEPTH} levels deep")
         }
         LiteralError::Unhashable => "a list, set or dict cannot be a dict key or a set member".to_owned(),
-        _ => flaw.to_string(),
+        _ => error.to_string(),
     }
 }
 
 /// Returns the correction of an invalid literal.
-pub(super) fn correct_literal(flaw: &LiteralError) -> String {
-    let correction = match flaw {
+pub(super) fn correct_literal(error: &LiteralError) -> String {
+    let correction = match error {
         LiteralError::BareName(name) => return in_place_of_name(name),
         LiteralError::Missing => "a literal is expected here",
         LiteralError::UnexpectedCharacter(',' | ')' | ']' | '}' | ':') => "a literal is expected before this",

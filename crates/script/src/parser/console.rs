@@ -1,96 +1,49 @@
 //! Parses lines that are typed at the console of a node: `s1: printStore` in a script, `printStore` at the console of a
-//! server by hand.
+//! standalone server.
 
-use splitbrain_core::base::input_text::{first_disguised, typed};
 use splitbrain_core::base::{NodeKind, NodeName};
 
 use crate::arguments::spelled_out;
 use crate::command::{ConsoleForm, Phase};
-use crate::completion::{LineCompletion, LineToComplete, UsedKeys};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNodes, NodeId};
 use crate::nearest::nearest;
 use crate::parser::{LineParser, is_readable};
 use crate::reference::{NodeReference, Numbering, SourceSpan};
-use crate::source_line::{LineOrigin, SourceLine};
+use crate::source_line::SourceLine;
 use crate::table::{ConsoleName, FoundCommand, Statement, Table};
 use crate::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, command_name};
 
-/// The place at which the nodes of a cluster by hand joined. No line joins them, so that this place is never shown.
-const NOWHERE: SourceSpan = SourceSpan { line: 0, start: 0, end: 0 };
-/// The help for an unknown name at a console by hand.
+/// The place at which the nodes of a standalone cluster joined. No line joins them, so that this place is never shown.
+pub(super) const NOWHERE: SourceSpan = SourceSpan { line: 0, start: 0, end: 0 };
+/// The help for an unknown name at a standalone console.
 const HELP_LISTS: &str = "`help` lists the commands of this console";
 
-/// Parses the lines of the console of a server or client by hand.
-///
-/// The cluster does not change: all servers and the node of the console have joined from the start. A number stands for
-/// a node of the kind that the parameter needs, as in a script with `cluster`.
-#[derive(Clone)]
-pub struct ConsoleParser<A: 'static> {
-    lines: LineParser<A>,
-    node: NodeName,
-    /// The name of the node, which stands for the first word of a line in a script.
-    word: String,
-}
-
-impl<A> ConsoleParser<A> {
-    /// Returns the parser for the console of `node` in a cluster of these servers.
+impl<A> LineParser<A> {
+    /// Returns the parser for the console of a standalone node, in a cluster of these servers.
+    ///
+    /// The cluster does not change: all servers and `node` have joined from the start. A number stands for a node of
+    /// the kind that the parameter needs, as in a script with `cluster`.
     #[must_use]
-    pub fn new(table: &'static Table<A>, node: NodeName, servers: &[NodeName]) -> Self {
-        let mut lines = LineParser::new(table);
-        lines.known.nodes = JoinedNodes::given(servers.iter().copied().chain([node]), NOWHERE);
-        Self { lines, node, word: node.to_string() }
+    pub fn for_console(table: &'static Table<A>, node: NodeName, servers: &[NodeName]) -> Self {
+        let mut parser = Self { console: Some(node), ..Self::new(table) };
+        parser.known.nodes = JoinedNodes::given(servers.iter().copied().chain([node]), NOWHERE);
+        parser
     }
 
     /// Adds the ports at which servers listen, by which links can be named.
     #[must_use]
     pub fn with_ports(mut self, ports: impl IntoIterator<Item = (NodeName, u16)>) -> Self {
         for (server, port) in ports {
-            self.lines.known.nodes.listens(server, port);
+            self.known.nodes.listens(server, port);
         }
         self
     }
 
-    /// Parses the next line, which is given without its line end. Returns `None` if the line is blank or a comment.
-    ///
-    /// # Errors
-    /// Returns the mistakes of the line.
-    pub fn parse(&mut self, line_number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
-        let read = self.parse_as_it_stands(line_number, text);
-        let Err(mistakes) = &read else { return read };
-        // Lines by hand join no nodes, so that a second attempt needs no copy of the parser.
-        match first_disguised(text).map(|_| self.parse_as_it_stands(line_number, &typed(text))) {
-            None => read,
-            Some(Ok(statement)) => Ok(statement),
-            Some(Err(_)) => Err(mistakes.iter().map(|mistake| mistake.clone().name_disguised(text)).collect()),
-        }
-    }
-
-    fn parse_as_it_stands(&mut self, line_number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
-        let statement = self.lines.read_by_hand(SourceLine::new(line_number, text, LineOrigin::ByHand), &self.word);
-        let Some(mut mistakes) = self.lines.take_mistakes() else { return Ok(statement) };
-        for mistake in &mut mistakes {
-            // A mistake cannot show the place at which a node joined, since there is none.
-            mistake.also.take_if(|(place, _)| place.line == NOWHERE.line);
-        }
-        Err(mistakes)
-    }
-
-    /// Returns the possible completions of the last word of a line that is being typed. `keys` are the keys that
-    /// operations used.
-    #[must_use]
-    pub fn complete(&self, line: &str, keys: &UsedKeys) -> LineCompletion
-    where
-        A: Clone,
-    {
-        let mistakes = |line: &str| self.clone().parse(1, line).err().unwrap_or_default();
-        LineToComplete { line, console: Some(self.node.kind), mistakes }.complete(&self.lines, keys)
-    }
-
     /// Returns the names of the commands at this console, in byte order.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
-        self.lines.names_at(Some(self.node.kind)).map(|known| known.name)
+        self.names_at(self.console.map(|node| node.kind)).map(|known| known.name)
     }
 }
 
@@ -123,17 +76,17 @@ pub(super) fn meant_console(name: &str) -> Option<NodeName> {
 }
 
 impl<A> LineParser<A> {
-    /// Parses a line that is typed at the console of `node` by hand.
-    fn read_by_hand<'l>(&mut self, line: SourceLine<'l>, node: &'l str) -> Option<Statement<A>> {
+    /// Parses a line that is typed at the console of a standalone node.
+    pub(super) fn read_standalone<'l>(&mut self, line: SourceLine<'l>, node: &'l str) -> Option<Statement<A>> {
         if !is_readable(line, &mut self.diagnostics) {
             return None;
         }
         let name = command_name(line.text, 0)?;
-        // The node is not typed. Its word has an empty range at the beginning of the command, where mistakes about it
+        // The node is not typed. Its word has an empty range at the beginning of the command, where errors about it
         // are shown.
         let node = Word { range: name.range.start..name.range.start, ..Word::at(0, node) };
         let statement = self.read_command(&TypedCommand { line, node: Some(node), name }, None);
-        // The mistakes of earlier lines were taken already, so that there are none before this line.
+        // The errors of earlier lines were taken already, so that there are none before this line.
         self.explain_second_command(line, 0);
         statement
     }
@@ -169,7 +122,7 @@ impl<A> LineParser<A> {
             return found(known, word.range.end);
         }
         let names: Vec<_> = names.iter().map(|known| known.name).collect();
-        report_second_word(typed, word.as_ref(), (&second_words, &names), &mut self.diagnostics);
+        report_second_word(typed, word.as_ref(), &second_words, &names, &mut self.diagnostics);
         None
     }
 
@@ -177,9 +130,10 @@ impl<A> LineParser<A> {
     /// it.
     fn kind_of_console(&self, node: &Word<'_>) -> Option<NodeKind> {
         let (nodes, id) = (&self.known.nodes, NodeId::of(node.text)?);
-        let joined =
-            || nodes.find(id, None).filter(|_| nodes.numbering == Numbering::Common).map(|joined| joined.name.kind);
-        id.kind.or_else(joined)
+        if id.kind.is_some() || nodes.numbering == Numbering::PerKind {
+            return id.kind;
+        }
+        nodes.find(id, None).map(|joined| joined.name.kind)
     }
 
     /// Returns the node of a console, if it has joined.
@@ -190,12 +144,15 @@ impl<A> LineParser<A> {
 
     /// Reports that a command is unknown at this console. It may be a command of a script, or of another console.
     fn report_not_at_console(&mut self, typed: &TypedCommand<'_>, node: &Word<'_>, kind: Option<NodeKind>) {
-        let made = self.diagnostics.keeps().then(|| match typed.line.is_by_hand() {
-            true => self.not_typed_by_hand(typed, node.text, kind),
-            false => self.not_at_console(typed, node, kind),
+        let made = self.diagnostics.keeps().then(|| {
+            if typed.line.is_standalone() {
+                self.not_at_standalone_console(typed, node.text, kind)
+            } else {
+                self.not_at_console(typed, node, kind)
+            }
         });
         self.diagnostics.add_made(made);
-        if !typed.line.is_by_hand() {
+        if !typed.line.is_standalone() {
             self.read_names_as(typed.name.text, typed);
         }
     }
@@ -205,7 +162,7 @@ impl<A> LineParser<A> {
         named(self.names_at(None).filter(|known| kind.is_some_and(|kind| kind != known.form.of)), name)
     }
 
-    /// Returns the mistake for an unknown command in a script, at the console of a node of this kind.
+    /// Returns the error for an unknown command in a script, at the console of a node of this kind.
     fn not_at_console(&self, typed: &TypedCommand<'_>, node: &Word<'_>, kind: Option<NodeKind>) -> Diagnostic {
         let (line, name) = (typed.line, typed.name.text);
         // The kind is unknown if the node has not joined. Most consoles belong to servers.
@@ -218,14 +175,13 @@ impl<A> LineParser<A> {
         }
         if let Some(command) = self.table.find(name) {
             let place = line.place(node.range.start..node.range.end + 1);
-            let mistake = Diagnostic::new(format!("`{name}` is not available in a node's console"), place);
+            let error = Diagnostic::new(format!("`{name}` is not available in a node's console"), place);
             let hint = line.hint(command, None);
-            return match command.parameters.first().is_some_and(|first| first.syntax.may_be_one_node()) {
-                true => mistake
-                    .label("this is a script command")
-                    .help(format!("remove `{}:`; `{name}` takes its node as an argument\n{hint}", node.text)),
-                false => mistake.label("remove this").help(hint),
-            };
+            if !command.parameters.first().is_some_and(|first| first.syntax.may_be_one_node()) {
+                return error.label("remove this").help(hint);
+            }
+            let help = format!("remove `{}:`; `{name}` takes its node as an argument\n{hint}", node.text);
+            return error.label("this is a script command").help(help);
         }
         let near = nearest_name(name, self.names_at(kind)).or_else(|| nearest_name(name, self.names_at(None)));
         let help = match near {
@@ -238,47 +194,42 @@ impl<A> LineParser<A> {
         no_command(typed, help)
     }
 
-    /// Returns the mistake for an unknown command at the console of `node` by hand.
-    fn not_typed_by_hand(&self, typed: &TypedCommand<'_>, node: &str, kind: Option<NodeKind>) -> Diagnostic {
+    /// Returns the error for an unknown command at the console of a standalone node.
+    fn not_at_standalone_console(&self, typed: &TypedCommand<'_>, node: &str, kind: Option<NodeKind>) -> Diagnostic {
         let (line, name) = (typed.line, typed.name.text);
-        let (message, label, help) = if let Some(other) = meant_console(name) {
-            let rest = line.text[typed.name.range.end..].trim();
-            let help = match other.to_string() == node {
-                true if rest.is_empty() => HELP_LISTS.to_owned(),
-                true => format!("omit the node name: {}", in_backquotes(rest)),
-                false => format!("enter commands for {other} in its own console"),
+        let error =
+            |message: String, label| Diagnostic::new(message, line.place(typed.name.range.clone())).label(label);
+        if let Some(other) = meant_console(name) {
+            if other.to_string() != node {
+                let message = format!("cannot send a command to {other} from the console of {node}");
+                let help = format!("enter commands for {other} in its own console");
+                return error(message, "expected a command").help(help);
+            }
+            let help = match line.text[typed.name.range.end..].trim() {
+                "" => HELP_LISTS.to_owned(),
+                rest => format!("omit the node name: {}", in_backquotes(rest)),
             };
-            let message = match other.to_string() == node {
-                true => format!("the node prefix {} is not allowed in a console", in_backquotes(name)),
-                false => format!("cannot send a command to {other} from the console of {node}"),
-            };
-            (message, "expected a command", help)
+            let message = format!("the node prefix {} is not allowed in a console", in_backquotes(name));
+            error(message, "expected a command").help(help)
         } else if let Some(other) = self.named_elsewhere(name, kind) {
-            let message = format!("`{name}` is a {} console command, but this is the console of {node}", other.form.of);
             let of = other.form.of;
-            (
-                message,
-                "not known here",
-                format!("use the console of a {of}; to start one, run the shell command `{of} 1` in another terminal"),
-            )
+            let message = format!("`{name}` is a {of} console command, but this is the console of {node}");
+            let help =
+                format!("use the console of a {of}; to start one, run the shell command `{of} 1` in another terminal");
+            error(message, "not known here").help(help)
         } else if let Some(command) = self.table.find(name) {
             let help = if command.phase == Phase::End { "use `exit` to quit" } else { HELP_LISTS };
-            (
-                format!("`{name}` is a script command and is not available in a console"),
-                "not known here",
-                help.to_owned(),
-            )
+            let message = format!("`{name}` is a script command and is not available in a console");
+            error(message, "not known here").help(help)
         } else {
             let near = written_apart(typed, self.names_at(kind).map(|known| known.name));
             let near = near.or_else(|| nearest_name(name, self.names_at(kind)));
-            let near = near.map(|near| format!("did you mean `{near}`?"));
-            return no_command(typed, near.unwrap_or_else(|| HELP_LISTS.to_owned()));
-        };
-        Diagnostic::new(message, line.place(typed.name.range.clone())).label(label).help(help)
+            no_command(typed, near.map_or_else(|| HELP_LISTS.to_owned(), |near| format!("did you mean `{near}`?")))
+        }
     }
 }
 
-/// Returns the mistake for a name without a command.
+/// Returns the error for a name without a command.
 pub(super) fn no_command(TypedCommand { line, name, .. }: &TypedCommand<'_>, help: String) -> Diagnostic {
     Diagnostic::new(format!("unknown command {}", in_backquotes(name.text)), line.place(name.range.clone()))
         .label("not a command")
@@ -313,7 +264,7 @@ fn nearest_name(typed: &str, names: impl Iterator<Item = &'static ConsoleName>) 
     names.iter().find(is_meant).copied().or_else(|| nearest(typed, names.into_iter().map(first_word)))
 }
 
-/// Returns the name that a line writes in two words by mistake: `fail link 2` for `failLink 2`.
+/// Returns the name that a line writes in two words by accident: `fail link 2` for `failLink 2`.
 pub(super) fn written_apart(
     typed: &TypedCommand<'_>,
     mut names: impl Iterator<Item = &'static str>,
@@ -327,7 +278,8 @@ pub(super) fn written_apart(
 fn report_second_word(
     typed: &TypedCommand<'_>,
     word: Option<&Word<'_>>,
-    (known, names): (&[&'static str], &[&'static str]),
+    known: &[&'static str],
+    names: &[&'static str],
     diagnostics: &mut Diagnostics,
 ) {
     let (line, name) = (typed.line, typed.name.text);
@@ -339,8 +291,8 @@ fn report_second_word(
                 .label(format!("expected one of {listed}"));
         };
         // `print queue` may be meant as `printQueue`.
-        let one_word = || nearest(&format!("{name}{}", word.text), names.iter().copied()).map(str::to_owned);
-        let meant = nearest(word.text, known.iter().copied()).map(str::to_owned).or_else(one_word);
+        let one_word = || nearest(&format!("{name}{}", word.text), names.iter().copied());
+        let meant = nearest(word.text, known.iter().copied()).or_else(one_word);
         let meant = meant.map_or_else(String::new, |meant| format!("did you mean `{meant}`? "));
         Diagnostic::new(
             format!("unknown subcommand {} for `{name}`", in_backquotes(word.text)),

@@ -24,7 +24,12 @@ pub(super) struct ScriptOrder {
 }
 
 /// A command, its line, and the place of its name.
-pub(super) type PlacedCommand<'l> = (&'static CommandInfo, SourceLine<'l>, SourceSpan);
+#[derive(Clone, Copy)]
+pub(super) struct PlacedCommand<'l> {
+    pub command: &'static CommandInfo,
+    pub line: SourceLine<'l>,
+    pub place: SourceSpan,
+}
 
 impl ScriptOrder {
     /// Records a command, and reports it if it is not allowed here. `first_node` is the place at which the first node
@@ -35,8 +40,8 @@ impl ScriptOrder {
         first_node: Option<SourceSpan>,
         diagnostics: &mut Diagnostics,
     ) {
-        self.check_block(placed, diagnostics);
-        let (command, _, place) = placed;
+        let PlacedCommand { command, place, .. } = placed;
+        self.check_block(command, place, diagnostics);
         match command.phase {
             // These commands do not end the part of the script in which settings are allowed.
             Phase::Setting => return self.note_setting(placed, diagnostics),
@@ -51,7 +56,8 @@ impl ScriptOrder {
     }
 
     /// Records a setting, which may be an argument of another command.
-    pub(super) fn note_setting(&mut self, (command, line, place): PlacedCommand<'_>, diagnostics: &mut Diagnostics) {
+    pub(super) fn note_setting(&mut self, placed: PlacedCommand<'_>, diagnostics: &mut Diagnostics) {
+        let PlacedCommand { command, line, place } = placed;
         let name = command.name;
         if let Some(step) = self.first_step {
             diagnostics.add(|| {
@@ -76,10 +82,11 @@ impl ScriptOrder {
     /// Records the command that starts the nodes of a cluster.
     fn note_cluster_setup(
         &mut self,
-        (command, line, place): PlacedCommand<'_>,
+        placed: PlacedCommand<'_>,
         first_node: Option<SourceSpan>,
         diagnostics: &mut Diagnostics,
     ) {
+        let PlacedCommand { command, line, place } = placed;
         let name = command.name;
         let hint = || line.hint(command, None);
         if let Some(first) = self.founding {
@@ -114,7 +121,7 @@ impl ScriptOrder {
     }
 
     /// Reports a command that is not allowed in a block, or only there.
-    fn check_block(&self, (command, _, place): PlacedCommand<'_>, diagnostics: &mut Diagnostics) {
+    fn check_block(&self, command: &CommandInfo, place: SourceSpan, diagnostics: &mut Diagnostics) {
         let name = command.name;
         match (self.block, command.phase) {
             (None, Phase::BlockEnd) => diagnostics.add(|| {
@@ -122,10 +129,8 @@ impl ScriptOrder {
                     .label("no block is open here")
                     .help("remove this `end`, or open a block with `par` before it")
             }),
-            (
-                Some((block, begin)),
-                Phase::Setting | Phase::ClusterSetup | Phase::TakesTime | Phase::Block | Phase::End,
-            ) => {
+            (None, _) | (Some(_), Phase::Step | Phase::Operation | Phase::BlockEnd) => {}
+            (Some((block, begin)), _) => {
                 diagnostics.add(|| {
                     Diagnostic::new(not_allowed_inside(name, block), place)
                         .label("cannot start in parallel with other commands")
@@ -136,7 +141,6 @@ impl ScriptOrder {
                         .also(begin, format!("`{block}` begins here"))
                 });
             }
-            (None, _) | (Some(_), Phase::Step | Phase::Operation | Phase::BlockEnd) => {}
         }
     }
 }
@@ -145,9 +149,10 @@ impl Diagnostic {
     /// Replaces the help if the line was typed at the prompt, where no earlier line can be moved or removed: only a new
     /// run helps.
     fn too_late_at(self, line: SourceLine<'_>) -> Self {
-        match line.is_at_prompt() {
-            true => self.label("too late in this run").help("to start over, quit with `exit` and run `master` again"),
-            false => self,
+        if line.is_at_prompt() {
+            self.label("too late in this run").help("to start over, quit with `exit` and run `master` again")
+        } else {
+            self
         }
     }
 }
@@ -205,7 +210,8 @@ impl OuterCommand {
     pub(super) fn check_joins_nobody_new(
         self,
         new: &NewNames,
-        (known, place): (&KnownNames, SourceSpan),
+        known: &KnownNames,
+        place: SourceSpan,
         diagnostics: &mut Diagnostics,
     ) {
         for (node, _) in new.joined.iter().filter(|(node, _)| !known.nodes.iter().any(|name| name == node.name)) {

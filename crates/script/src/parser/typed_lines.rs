@@ -26,7 +26,7 @@ impl<A> LineParser<A> {
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
         match self.table.typing.as_ref().zip(self.nodes_that_read(line, &name)) {
-            Some((typing, nodes)) => self.read_typed_line(typing.command, (line, &nodes), outer),
+            Some((typing, nodes)) => self.read_typed_line(typing.command, line, &nodes, outer),
             None => {
                 let typed = take_console(line, name, &mut self.diagnostics)?;
                 self.read_command(&typed, outer)
@@ -66,7 +66,8 @@ impl<A> LineParser<A> {
     fn read_typed_line(
         &mut self,
         command: &str,
-        (line, nodes): (SourceLine<'_>, &Word<'_>),
+        line: SourceLine<'_>,
+        nodes: &Word<'_>,
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
         // YAML has removed its own comments and spaces.
@@ -74,7 +75,7 @@ impl<A> LineParser<A> {
         let rest = &line.text[nodes.range.end + 1..];
         let rest = rest.strip_prefix(' ').unwrap_or(rest).trim_start_matches(spaces);
         let start = line.text.len() - rest.len();
-        let comment = comment_start(rest).filter(|_| !line.is_mapped());
+        let comment = if line.is_mapped() { None } else { comment_start(rest) };
         let text = rest[..comment.unwrap_or(rest.len())].trim_end_matches(spaces);
         let mut long = MappedLine::default();
         long.is_typed_line = true;
@@ -103,7 +104,7 @@ fn comment_start(text: &str) -> Option<usize> {
         }
         // An apostrophe within a word opens nothing.
         let may_open = !text[..at].ends_with(char::is_alphanumeric) && ['"', '\''].contains(&first);
-        let quoted = may_open.then(|| rest[1..].find(first)).flatten();
+        let quoted = if may_open { rest[1..].find(first) } else { None };
         at += quoted.map_or(first.len_utf8(), |length| length + 2);
     }
     None

@@ -3,8 +3,8 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_core::store::Value;
 
+use crate::LineParser;
 use crate::tests::{Cut, NODES, Put, TABLE, action, reading};
-use crate::{ConsoleParser, LineParser};
 
 /// Returns the canonical text of these lines, which follow [`NODES`].
 fn read(lines: &str) -> String {
@@ -26,13 +26,13 @@ fn keys_and_values_are_literals_and_stand_in_canonical_lines_as_python_prints_th
 /// Input of a console may begin with a byte-order mark, and may have look-alikes of blanks.
 #[test]
 fn a_console_by_hand_reads_what_was_typed() {
-    let mut console = ConsoleParser::new(&TABLE, NodeName::client(2), &[NodeName::server(1)]);
-    let mut value = |line: &str| action::<Put>(&console.parse(1, line).unwrap().unwrap()).value.clone();
+    let mut console = LineParser::for_console(&TABLE, NodeName::client(2), &[NodeName::server(1)]);
+    let mut value = |line: &str| action::<Put>(&console.parse_line(1, line).unwrap().unwrap()).value.clone();
     assert_eq!(value("\u{feff}put 'a' 1"), Value::Integer(1));
     assert_eq!(value("put\u{a0}\u{2018}a\u{2019}\u{a0}2"), Value::Integer(2));
     assert_eq!(value("put 'a' 'b\u{a0}c'"), Value::text("b\u{a0}c"));
-    assert!(console.parse(2, "\u{feff}# a comment").unwrap().is_none());
-    let mistakes = console.parse(3, "putt\u{a0}'a' 1").err().unwrap();
+    assert!(console.parse_line(2, "\u{feff}# a comment").unwrap().is_none());
+    let mistakes = console.parse_line(3, "putt\u{a0}'a' 1").err().unwrap();
     assert!(mistakes[0].help.as_ref().unwrap().contains("a no-break space"), "{mistakes:?}");
 }
 

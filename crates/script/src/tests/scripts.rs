@@ -103,8 +103,8 @@ fn a_prompt_keeps_what_joined() {
     assert!(parser.parse_line(2, "  # nothing").unwrap().is_none());
     let before = parser.clone();
     assert_eq!(parser.parse_line(3, "joinServer 1 2").unwrap_err().len(), 1);
-    assert_eq!(parser.joined().collect::<Vec<_>>(), [NodeName::server(0), NodeName::server(1)]);
-    assert_eq!(before.joined().collect::<Vec<_>>(), [NodeName::server(0)]);
+    assert_eq!(parser.known.nodes.iter().collect::<Vec<_>>(), [NodeName::server(0), NodeName::server(1)]);
+    assert_eq!(before.known.nodes.iter().collect::<Vec<_>>(), [NodeName::server(0)]);
     assert!(!parser.ended());
     assert!(parser.parse_line(4, "exit").unwrap().is_some());
     assert!(parser.ended());

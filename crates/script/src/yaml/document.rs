@@ -22,18 +22,17 @@ use crate::remarks::LineRemarks;
 use crate::usage::is_null;
 use crate::yaml::syntax_errors::explain;
 
-/// The content of a YAML text.
-pub(super) struct Document {
-    /// The root node of the only document. `None` if the text is empty or cannot be parsed.
-    pub(super) root: Option<Node>,
-    /// The comments by the number of their line, without their marks.
-    pub(super) comments: LineRemarks,
-}
-
 /// A node with its place. If the node extends over several lines, the place is its part of the first line.
 pub(super) struct Node {
     pub(super) place: SourceSpan,
     pub(super) content: Content,
+}
+
+impl Node {
+    /// Returns the elements of a list, or else the node alone.
+    pub(super) fn as_list(&self) -> &[Self] {
+        if let Content::List(nodes) = &self.content { nodes } else { std::slice::from_ref(self) }
+    }
 }
 
 /// The content of a node.
@@ -68,17 +67,15 @@ impl Text {
     /// Returns the place of these bytes of the value, or of the whole scalar if the document has the value in another
     /// form.
     pub(super) fn part(&self, range: Range<usize>) -> SourceSpan {
-        match self.place.range().len() == self.text.len() {
-            true => {
-                SourceSpan { start: self.place.start + range.start, end: self.place.start + range.end, ..self.place }
-            }
-            false => self.place,
+        if self.place.range().len() != self.text.len() {
+            return self.place;
         }
+        SourceSpan { start: self.place.start + range.start, end: self.place.start + range.end, ..self.place }
     }
 }
 
 impl Content {
-    /// Returns the name of the content in mistakes.
+    /// Returns the name of the content in errors.
     pub(super) fn called(&self) -> &'static str {
         match self {
             Self::Null => "no value",
@@ -90,8 +87,9 @@ impl Content {
     }
 }
 
-/// Parses a text as YAML, and adds its mistakes to the diagnostics. Parsing ends at the first syntax error.
-pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> Document {
+/// Parses a text as YAML, and adds its errors to the diagnostics. Parsing ends at the first syntax error.
+/// Returns the root node, unless the text is empty or cannot be parsed, and the comments.
+pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> (Option<Node>, LineRemarks) {
     let options = granit_parser::options! {
         disallow_directives: true,
         emit_unresolved_aliases: true,
@@ -110,7 +108,7 @@ pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> Document {
         had_alias: false,
     };
     let root = reader.document().unwrap_or_default();
-    Document { root, comments: reader.comments }
+    (root, reader.comments)
 }
 
 const _: () = assert!(limits::YAML_DEPTH < 256, "the parser counts no deeper");
@@ -154,7 +152,7 @@ impl<'t> Reader<'_, 't> {
             let (event, span) = event.map_err(|error| {
                 let place = self.lines.place(&Span::empty(*error.marker()));
                 let (line, bracket) = (self.lines.line(place.line), self.brackets.last().copied());
-                self.diagnostics.add(|| explain(error.kind(), (line, place), bracket));
+                self.diagnostics.add(|| explain(error.kind(), line, place, bracket));
                 Unreadable
             })?;
             match event {
@@ -237,11 +235,8 @@ impl<'t> Reader<'_, 't> {
         let key = match node.content {
             Content::Text(key) if key.text != "<<" => key,
             Content::Text(_) => {
-                self.refuse(
-                    place,
-                    "the YAML merge key `<<` is not allowed in a script",
-                    "write the merged keys explicitly",
-                );
+                let what = "the YAML merge key `<<` is not allowed in a script";
+                self.refuse(place, what, "write the merged keys explicitly");
                 return None;
             }
             Content::Refused => return None,
@@ -306,7 +301,7 @@ struct Lines<'t> {
     text: &'t str,
     /// The byte at which each line begins.
     starts: Vec<usize>,
-    /// The byte after the last character that is no blank.
+    /// The byte after the last character that is no space.
     end: usize,
 }
 

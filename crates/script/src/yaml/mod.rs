@@ -12,7 +12,7 @@
 //! ```
 //!
 //! Each step is converted to a line, and the line is parsed like any other. So both notations have the same commands
-//! and the same mistakes, which are shown at their places in the document.
+//! and the same errors, which are shown at their places in the document.
 //!
 //! What is guaranteed:
 //! 1. A document gives the same statements as the same commands in lines, with places in the document.
@@ -32,7 +32,6 @@ use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source_line::MappedLine;
 use crate::table::Table;
-use crate::yaml::document::Document;
 
 pub(super) use print::print;
 
@@ -42,9 +41,9 @@ pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostic
         diagnostics.add(|| too_long(text));
         return (Vec::new(), LineRemarks::new());
     }
-    let Document { root, comments: mut remarks } = document::read(text, diagnostics);
+    let (root, mut remarks) = document::read(text, diagnostics);
     let steps = root.map(|root| steps::in_lines(table, &root, diagnostics)).unwrap_or_default();
-    // Blanks at the end of the text are removed first, since they are no blank line.
+    // Spaces at the end of the text are removed first, since they are no blank line.
     let lines = (1..).zip(text.trim_end_matches([' ', '\t']).lines());
     let blank = lines.filter(|(_, line)| line.trim().is_empty()).map(|(number, _)| (number, None));
     remarks.extend(blank);
@@ -52,7 +51,7 @@ pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostic
     (steps, remarks)
 }
 
-/// Returns the mistake of a document that is longer than the limit.
+/// Returns the error of a document that is longer than the limit.
 fn too_long(text: &str) -> Diagnostic {
     let line = memchr::memchr_iter(b'\n', &text.as_bytes()[..limits::YAML_BYTES]).count() + 1;
     let message = format!("the script is longer than {} bytes, the limit for YAML", limits::YAML_BYTES);

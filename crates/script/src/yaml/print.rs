@@ -57,7 +57,7 @@ pub(crate) fn print<A>(script: &Script<A>) -> String {
 /// Writes lines with their indentation.
 struct Printer {
     text: String,
-    /// The depth of the indentation. Each level is two blanks.
+    /// The depth of the indentation. Each level is two spaces.
     indent: usize,
 }
 
@@ -151,6 +151,6 @@ fn list<'w>(words: impl Iterator<Item = &'w str>) -> String {
 fn is_simple(parameter: &Parameter, text: &str) -> bool {
     let are_nodes = parameter.syntax == Syntax::Nodes;
     let between = if are_nodes { ',' } else { ' ' };
-    text.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '.' || letter == between)
+    text.chars().all(|c| c.is_ascii_alphanumeric() || c == '.' || c == between)
         && (are_nodes || text.split(' ').count() <= 2)
 }

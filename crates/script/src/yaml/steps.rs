@@ -13,6 +13,7 @@ mod links;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::base::identity::parse_number;
 
+use crate::arguments::expected_one_of;
 use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::excerpt::in_backquotes;
@@ -179,7 +180,9 @@ impl<A> StepWriter<'_, A> {
         if name.text == AT {
             return self.at_console(name, value);
         }
-        if let Some(Node { content: Content::Text(typed), .. }) = value.filter(|_| names_nodes(&name.text)) {
+        if names_nodes(&name.text)
+            && let Some(Node { content: Content::Text(typed), .. }) = value
+        {
             return self.console_line(name, typed);
         }
         let known = if name.text == FAILS { MUST_FAIL } else { &name.text };
@@ -201,7 +204,7 @@ impl<A> StepWriter<'_, A> {
             // The arguments of an unknown command cannot be checked; reading the line reports the name.
             (_, None) => {}
             (Content::Text(text), Some(command)) => match command.parameters.as_slice() {
-                // A single text or value is one argument, blanks included. Further parameters have keywords, and are
+                // A single text or value is one argument, spaces included. Further parameters have keywords, and are
                 // only written by name in YAML.
                 [first, behind @ ..]
                     if matches!(first.syntax, Syntax::Text | Syntax::Datum)
@@ -209,7 +212,7 @@ impl<A> StepWriter<'_, A> {
                 {
                     self.argument(command, first.syntax, value);
                 }
-                // A part in quotes may contain several blanks, which `words` would not keep.
+                // A part in quotes may contain several spaces, which `words` would not keep.
                 parameters
                     if text.text.contains('"')
                         && parameters.iter().any(|one| match one.syntax {
@@ -344,11 +347,7 @@ impl<A> StepWriter<'_, A> {
                 }
                 (Some(name), Content::Text(_) | Content::List(_)) if parameter.syntax != Syntax::Text => {
                     self.line.push(&format!("{name}="), key.place);
-                    self.glued(if let Content::List(nodes) = &value.content {
-                        nodes
-                    } else {
-                        std::slice::from_ref(value)
-                    });
+                    self.glued(value.as_list());
                 }
                 _ => self.argument(command, parameter.syntax, value),
             }
@@ -425,7 +424,7 @@ impl<A> StepWriter<'_, A> {
         self.glued(nodes);
     }
 
-    /// Appends words separated by commas, without a blank before the first.
+    /// Appends words separated by commas, without a space before the first.
     fn glued(&mut self, nodes: &[Node]) {
         for (index, node) in nodes.iter().enumerate() {
             let Content::Text(text) = &node.content else {
@@ -448,8 +447,7 @@ impl<A> StepWriter<'_, A> {
             if index > 0 {
                 self.line.mark(" |");
             }
-            let group = if let Content::List(group) = &node.content { group } else { std::slice::from_ref(node) };
-            for node in group {
+            for node in node.as_list() {
                 let Content::Text(text) = &node.content else {
                     let what = format!("a group must be a list of nodes, found {}", node.content.called());
                     self.refuse(node.place, what, "not expected here", "example: - partition: [[s1, s2], [s3]]");
@@ -541,9 +539,10 @@ impl<A> StepWriter<'_, A> {
         let what = format!("missing value after `{}:`", name.text);
         let help = command.map_or_else(String::new, |command| self.hint(command));
         // An absent value has no text to mark, so the name is marked instead.
-        match value.place.range().is_empty() {
-            true => self.refuse(name.place, what, "expected a value after this", help),
-            false => self.refuse(value.place, what, NULL_LABEL, help),
+        if value.place.range().is_empty() {
+            self.refuse(name.place, what, "expected a value after this", help);
+        } else {
+            self.refuse(value.place, what, NULL_LABEL, help);
         }
     }
 
@@ -551,17 +550,16 @@ impl<A> StepWriter<'_, A> {
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
         let near = nearest(&key.text, known.iter().copied());
         let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
-        let label =
-            if known.is_empty() { "not expected here".to_owned() } else { format!("expected {}", known.join(" or ")) };
+        let label = expected_one_of(known);
         self.refuse(key.place, format!("unknown key {} {of}", in_backquotes(&key.text)), &label, near + help);
     }
 
-    /// Returns the usage of a command for the help of a mistake. It is empty if the mistake will only be counted.
+    /// Returns the usage of a command for the help of an error. It is empty if the error will only be counted.
     fn hint(&self, command: &CommandInfo) -> String {
         if self.diagnostics.keeps() { hint_in_yaml(command) } else { String::new() }
     }
 
-    /// Reports a mistake, and marks the line as incomplete, so that it is not executed.
+    /// Reports an error, and marks the line as incomplete, so that it is not executed.
     fn refuse(&mut self, place: SourceSpan, what: impl Into<String>, label: &str, help: impl Into<String>) {
         self.line.is_refused = true;
         let help = Some(help.into()).filter(|help| !help.is_empty());

@@ -6,29 +6,14 @@ use splitbrain_core::base::limits;
 use crate::diagnostic::Diagnostic;
 use crate::reference::SourceSpan;
 
-/// Returns the mistake for an error at this place of a line. `bracket` is the innermost open bracket.
-pub(super) fn explain(kind: &ErrorKind, (line, place): (&str, SourceSpan), bracket: Option<SourceSpan>) -> Diagnostic {
-    let (message, label, help) = in_words(kind);
-    // The parser points to the word after a tab; the tab itself is the mistake.
-    let tab = line[..place.start].find('\t').filter(|_| label == TAB);
-    let place = tab.map_or(place, |at| SourceSpan { start: at, end: at + 1, ..place });
-    // `-heal` is read as a text, which causes errors in other places: the missing blank explains them.
-    let is_glued_dash =
-        line.trim_start().strip_prefix('-').is_some_and(|behind| behind.starts_with(char::is_alphabetic));
-    let mistake = Diagnostic::new(message, place).label(label);
-    let mistake = match bracket {
-        Some(bracket) if help == ENDS && !is_glued_dash => mistake.also(bracket, "opened here"),
-        _ => mistake,
-    };
-    match help {
-        _ if is_glued_dash => mistake.help("add a space after the `-` of a list item"),
-        "" => mistake,
-        help => mistake.help(help),
+/// Returns the diagnostic for an error at this place of a line. `bracket` is the innermost open bracket.
+pub(super) fn explain(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<SourceSpan>) -> Diagnostic {
+    // `-heal` is read as a string, which causes errors in other places: the missing space explains them.
+    if line.trim_start().strip_prefix('-').is_some_and(|rest| rest.starts_with(char::is_alphabetic)) {
+        return describe(kind, line, place, None).help("add a space after the `-` of a list item");
     }
+    describe(kind, line, place, bracket)
 }
-
-/// The label of a tab, by which `explain` recognizes errors about tabs.
-const TAB: &str = "a tab";
 
 const LISTS: &str = "write a list as [a, b], or put each item on its own line that starts with `- `";
 const MAPPINGS: &str = "write a mapping as {key: value}, or as one `key: value` line per key";
@@ -40,51 +25,55 @@ const INDENTED: &str = "indent items of the same level to the same column, using
 const MISPLACED: &str = "indent items of the same level to the same column, using spaces; also check for an unclosed \
     bracket or quote earlier in the file";
 
-/// Returns the message, the label beside the caret, and the correction.
-fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
+fn describe(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<SourceSpan>) -> Diagnostic {
     use ErrorKind as Kind;
-    let said = |text: &str| text.to_owned();
+    let error = |message: &str, label: &str, help: &str| Diagnostic::new(message, place).label(label).help(help);
+    let also = bracket.map(|bracket| (bracket, "opened here".to_owned()));
+    let unclosed = |message| Diagnostic { also, ..error(message, "expected here", ENDS) };
     match kind {
         Kind::TabNotAllowed
         | Kind::TabInBlockIndentation
         | Kind::TabAtBlockScalarStart
         | Kind::TabInIndentation
-        | Kind::TabInPlainScalar => (said("found a tab where YAML allows only spaces"), TAB, INDENTED),
-        Kind::RecursionLimitExceeded => (
-            format!("the YAML is nested deeper than {} levels", limits::YAML_DEPTH),
+        | Kind::TabInPlainScalar => {
+            // The parser points to the word after the tab.
+            let tab = line[..place.start].find('\t');
+            let place = tab.map_or(place, |at| SourceSpan { start: at, end: at + 1, ..place });
+            Diagnostic { place, ..error("found a tab where YAML allows only spaces", "a tab", INDENTED) }
+        }
+        Kind::RecursionLimitExceeded => error(
+            &format!("the YAML is nested deeper than {} levels", limits::YAML_DEPTH),
             "exceeds the nesting limit",
             "reduce the nesting of lists and mappings",
         ),
-        Kind::DirectiveDisallowed => (
-            said("YAML directives are not allowed in a script"),
+        Kind::DirectiveDisallowed => error(
+            "YAML directives are not allowed in a script",
             "remove this line",
             "YAML treats a line that starts with `%` as a directive",
         ),
-        Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => {
-            (said("a comma or ] is missing"), "expected here", ENDS)
-        }
+        Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => unclosed("a comma or ] is missing"),
         Kind::UnexpectedEofFlowMapping
         | Kind::UnexpectedEofImplicitFlowMapping
-        | Kind::ExpectedFlowMappingSeparator => (said("a comma or } is missing"), "expected here", ENDS),
-        Kind::UnclosedFlowCollection { open } => (format!("`{open}` is not closed"), "opened here", LISTS),
+        | Kind::ExpectedFlowMappingSeparator => unclosed("a comma or } is missing"),
+        Kind::UnclosedFlowCollection { open } => error(&format!("`{open}` is not closed"), "opened here", LISTS),
         Kind::MismatchedFlowCollectionEnd { open, close } => {
-            (format!("mismatched brackets: `{close}` cannot close `{open}`"), "wrong closing bracket", LISTS)
+            error(&format!("mismatched brackets: `{close}` cannot close `{open}`"), "wrong closing bracket", LISTS)
         }
-        Kind::MisplacedFlowCollectionEnd => (said("unmatched closing bracket"), "remove this bracket", LISTS),
-        Kind::UnclosedQuotedScalar => (said("a quote is not closed"), "the string starts here", QUOTED),
+        Kind::MisplacedFlowCollectionEnd => error("unmatched closing bracket", "remove this bracket", LISTS),
+        Kind::UnclosedQuotedScalar => error("a quote is not closed", "the string starts here", QUOTED),
         Kind::UnknownQuotedScalarEscape
         | Kind::InvalidQuotedScalarHexEscape
         | Kind::InvalidLowSurrogateHexEscape
         | Kind::InvalidLowSurrogate
         | Kind::MissingLowSurrogate
         | Kind::UnpairedLowSurrogate
-        | Kind::InvalidUnicodeEscape => (
-            said("unknown escape sequence"),
+        | Kind::InvalidUnicodeEscape => error(
+            "unknown escape sequence",
             "in this string",
             "in double quotes, write \\\\ for a backslash; in single quotes, a backslash is an ordinary character",
         ),
         Kind::InvalidTrailingSingleQuotedScalar | Kind::InvalidTrailingDoubleQuotedScalar => {
-            (said("unexpected text after a quoted string"), "remove this, or quote the whole value", QUOTED)
+            error("unexpected text after a quoted string", "remove this, or quote the whole value", QUOTED)
         }
         Kind::InvalidIndentation
         | Kind::ExpectedBlockMappingKey
@@ -95,34 +84,34 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::InvalidFlowScalarIndent
         | Kind::InvalidBlockScalarIndent
         | Kind::UnexpectedEndOfPlainScalar => {
-            (said("invalid YAML indentation or nesting"), "unexpected indentation", MISPLACED)
+            error("invalid YAML indentation or nesting", "unexpected indentation", MISPLACED)
         }
         Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => {
-            (said("a `:` is missing"), "`key: value` is expected here", MAPPINGS)
+            error("a `:` is missing", "`key: value` is expected here", MAPPINGS)
         }
         Kind::MappingValueNotAllowed
         | Kind::InvalidColonPlacement
         | Kind::MappingKeyNotAllowed
         | Kind::InvalidMappingValueWhitespace
         | Kind::FlowMappingValueAdjacentCollection => {
-            (said("unexpected `:` in YAML"), "not allowed here", "if the `:` is part of a value, quote the whole value")
+            error("unexpected `:` in YAML", "not allowed here", "if the `:` is part of a value, quote the whole value")
         }
         Kind::BlockEntryInFlowCollection
         | Kind::BlockSequenceEntryNotAllowed
         | Kind::InvalidBlockEntryWhitespace
         | Kind::PlainScalarStartsWithDashFlowIndicator => {
-            (said("unexpected `- `; a list item cannot start here"), "start a new line here, or quote the value", LISTS)
+            error("unexpected `- `; a list item cannot start here", "start a new line here, or quote the value", LISTS)
         }
         Kind::UnexpectedCharacter { character } => {
-            (format!("unexpected character {character:?}"), "not expected here", QUOTED)
+            error(&format!("unexpected character {character:?}"), "not expected here", QUOTED)
         }
         Kind::CommentInterceptedScalar | Kind::CommentNotSeparated => {
-            (said("a comment is not allowed here"), "add a space before #, or quote the string", QUOTED)
+            error("a comment is not allowed here", "add a space before #, or quote the string", QUOTED)
         }
         Kind::ExpectedDocumentStart => {
-            (said("unexpected content after the YAML document"), "not expected here", INDENTED)
+            error("unexpected content after the YAML document", "not expected here", INDENTED)
         }
         // The other kinds are rare in scripts, and the message of the YAML parser is sufficient.
-        other => (format!("invalid YAML: {other}"), "parsing stopped here", ""),
+        other => Diagnostic::new(format!("invalid YAML: {other}"), place).label("parsing stopped here"),
     }
 }

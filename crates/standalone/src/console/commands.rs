@@ -11,7 +11,7 @@ use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::store::Operation;
 use splitbrain_script::{
-    CommandInfo, ConsoleForm, ConsoleParser, Diagnostic, DiagnosticReport, LinkSelector, LinkWays, Target, UsedKeys,
+    CommandInfo, ConsoleForm, Diagnostic, DiagnosticReport, LineParser, LinkSelector, LinkWays, Target, UsedKeys,
     nearest,
 };
 use splitbrain_sim::experiment::{Command, ConsoleRequest, ShownState, Statement, TABLE, in_columns};
@@ -54,7 +54,7 @@ pub enum ConsoleCommand {
 
 /// Parses the lines of one console.
 pub struct ConsoleReader {
-    parser: ConsoleParser<Arc<dyn Command>>,
+    parser: LineParser<Arc<dyn Command>>,
     node: NodeName,
     servers: BTreeSet<NodeName>,
     keys: UsedKeys,
@@ -65,7 +65,7 @@ impl ConsoleReader {
     #[must_use]
     pub fn new(node: NodeName, servers: &[NodeName]) -> Self {
         Self {
-            parser: ConsoleParser::new(&TABLE, node, servers),
+            parser: LineParser::for_console(&TABLE, node, servers),
             node,
             servers: servers.iter().copied().collect(),
             keys: UsedKeys::default(),
@@ -112,12 +112,12 @@ impl ConsoleReader {
     /// The errors in the line, as a string of several lines without the last line break.
     pub fn read(&mut self, number: usize, text: &str) -> Result<Option<ConsoleCommand>, String> {
         let explain =
-            |errors: Vec<Diagnostic>| DiagnosticReport::of_line(&self.node.in_words(), (number, text), errors).brief();
+            |errors: Vec<Diagnostic>| DiagnosticReport::of_line(&self.node.in_words(), number, text, errors).brief();
         // `help` is not in the table of commands, so the parser does not know it.
         if let Some(topic) = help_topic(&typed(text)) {
             return help(self.node.kind, topic).map(|text| Some(ConsoleCommand::Help(text)));
         }
-        match self.parser.parse(number, text) {
+        match self.parser.parse_line(number, text) {
             Ok(None) => Ok(None),
             Ok(Some(statement)) => {
                 self.keys.note(statement.action.operation().map(|(_, operation)| operation));

@@ -28,7 +28,7 @@ impl<A> StepWriter<'_, A> {
             _ => return &[],
         };
         let given = |name: &str| entries.iter().find(|entry| entry.key.text == name);
-        let taken = |name: &str| given(name).filter(|_| keys.contains(&name));
+        let taken = |name: &str| if keys.contains(&name) { given(name) } else { None };
         let Some(any) = keys.iter().find_map(|key| given(key)) else { return keys };
         let (from, to, between) = (given(FROM), given(TO), given(BETWEEN));
         let own_keys = command.parameters.iter().filter(|one| one.syntax == first.syntax).map(key_in_yaml);

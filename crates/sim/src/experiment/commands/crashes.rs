@@ -7,8 +7,7 @@ use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
-    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, OutputSide, SendingPoint, Servers, SourceSpan,
-    Target, arguments,
+    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, SendingPoint, Servers, SourceSpan, Target, arguments,
 };
 
 use crate::cluster::{CrashAtCall, RunError, SimulatedCluster};
@@ -36,10 +35,10 @@ impl Choices for CrashOrder {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
-        let at_message = |SendingPoint { message, side }| {
+        let at_message = |SendingPoint { message, is_sent }| {
             Self::At(CrashPoint::AtMessage {
                 message: AwaitedMessage { to: message.recipient(), kind: message.kind },
-                is_sent: side != Some(OutputSide::Before),
+                is_sent,
             })
         };
         vec![
