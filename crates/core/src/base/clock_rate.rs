@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::base::text::decimal;
+use crate::base::text::{decimal, is_digits};
 
 /// The rate of a clock, in millionths of the rate of a true clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,8 +47,7 @@ impl FromStr for ClockRate {
 
     fn from_str(text: &str) -> Result<Self, NotAClockRate> {
         let (whole, places) = text.split_once('.').unwrap_or((text, "0"));
-        let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-        if !is_number(whole) || !is_number(places) {
+        if !is_digits(whole) || !is_digits(places) {
             return Err(NotAClockRate::Shape);
         }
         // `trim_end_matches` keeps numbers such as `1.50000000`, which have more places than `PLACES` but lose nothing.
@@ -56,10 +55,8 @@ impl FromStr for ClockRate {
         if places.len() > PLACES {
             return Err(NotAClockRate::TooFine);
         }
-        // At most `PLACES` digits are left. Padded with zeros to exactly `PLACES`, they count millionths.
-        let places: u64 = format!("{places:0<PLACES$}").parse().expect("six digits");
-        let whole = whole.parse::<u64>().ok().and_then(|whole| whole.checked_mul(Self::TRUE.0));
-        let rate = whole.and_then(|whole| whole.checked_add(places)).map(Self);
+        // With exactly `PLACES` decimal places, the digits count millionths.
+        let rate = format!("{whole}{places:0<PLACES$}").parse().ok().map(Self);
         rate.filter(|rate| (Self::SLOWEST..=Self::FASTEST).contains(rate)).ok_or(NotAClockRate::OutOfBounds)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Text is read as its author meant it, whichever way an editor has saved it: UTF-8 with or without a byte-order mark,
 //! UTF-16 with one, and lines that end with LF, CRLF or CR. A line may also hold characters that look like a space or
-//! are invisible, and typographic quotes, which word CPU cores insert. [`typed`] replaces them, and
+//! are invisible, and typographic quotes, which word processors insert. [`typed`] replaces them, and
 //! [`first_disguised`] finds the first of them.
 //!
 //! Deliberately missing: guesses of a code page. Text without a mark is UTF-8.

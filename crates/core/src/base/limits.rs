@@ -139,18 +139,13 @@ pub const GREATEST_SEED: u64 = (1 << 53) - 1;
 
 /// Returns the time after which a client session sends a request again: max(300 ms, 6 times the largest delay).
 pub fn retry_after(largest_delay: Span) -> Span {
-    overdue_after(largest_delay)
+    // A response may take more than a round trip, because servers first exchange messages with each other.
+    Span::milliseconds(300).max(largest_delay.times(6))
 }
 
 /// Returns the duration of one round of an election: max(300 ms, 6 times the largest delay).
 pub fn election_after(largest_delay: Span) -> Span {
-    overdue_after(largest_delay)
-}
-
-/// Returns the time after which an answer counts as lost. An answer may take more than the two delays of a round trip,
-/// since servers forward requests and exchange messages with each other before they answer.
-fn overdue_after(largest_delay: Span) -> Span {
-    Span::milliseconds(300).max(largest_delay.times(6))
+    retry_after(largest_delay)
 }
 
 /// Returns the time limit of a client's operation: max(10 s, 30 times the largest delay).

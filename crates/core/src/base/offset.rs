@@ -38,25 +38,15 @@ pub enum NotAnOffset {
     Span(NotASpan),
 }
 
-impl From<NotASpan> for NotAnOffset {
-    fn from(reason: NotASpan) -> Self {
-        match reason {
-            NotASpan::Shape => Self::Shape,
-            NotASpan::TooFine | NotASpan::TooLong => Self::Span(reason),
-        }
-    }
-}
-
 impl FromStr for Offset {
     type Err = NotAnOffset;
 
     fn from_str(text: &str) -> Result<Self, NotAnOffset> {
-        if let Some(span) = text.strip_prefix('+') {
-            Ok(Self::Ahead(span.parse()?))
-        } else if let Some(span) = text.strip_prefix('-') {
-            Ok(Self::Back(span.parse()?))
-        } else {
-            Err(NotAnOffset::NoSign)
+        match text.strip_prefix(['+', '-']).ok_or(NotAnOffset::NoSign)?.parse() {
+            Ok(span) if text.starts_with('+') => Ok(Self::Ahead(span)),
+            Ok(span) => Ok(Self::Back(span)),
+            Err(NotASpan::Shape) => Err(NotAnOffset::Shape),
+            Err(reason) => Err(NotAnOffset::Span(reason)),
         }
     }
 }

@@ -25,12 +25,16 @@ pub fn decimal(number: u64, places: usize) -> String {
     if fraction.is_empty() { whole.to_owned() } else { format!("{whole}.{fraction}") }
 }
 
+/// Returns whether a string consists of one or more decimal digits.
+pub fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Parses a decimal number such as `1.5`, and returns it times 10^`places`, as [`decimal`] takes it. `None` if the text
 /// is no such number, has more places, or is too large.
 pub fn parse_decimal(text: &str, places: usize) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
-    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-    if !is_number(whole) || !is_number(fraction) || fraction.len() > places {
+    if !is_digits(whole) || !is_digits(fraction) || fraction.len() > places {
         return None;
     }
     format!("{whole}{fraction:0<places$}").parse().ok()

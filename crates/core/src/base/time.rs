@@ -9,6 +9,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::base::limits;
+use crate::base::text::is_digits;
 
 /// A point in time, in whole microseconds since the start of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -107,14 +108,8 @@ impl FromStr for Span {
             "min" => 60_000_000,
             _ => return Err(NotASpan::Shape),
         };
-        let (whole, fraction) = match number.split_once('.') {
-            // "5.s" has a point without digits. Such a string is refused, unlike "5s", which also has no fraction.
-            Some((_, "")) => return Err(NotASpan::Shape),
-            Some((whole, fraction)) => (whole, fraction),
-            None => (number, ""),
-        };
-        let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        if whole.is_empty() || !digits(whole) || !digits(fraction) {
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+        if !is_digits(whole) || !is_digits(fraction) {
             return Err(NotASpan::Shape);
         }
         let whole: u64 = whole.parse().map_err(|_| NotASpan::TooLong)?;

@@ -44,12 +44,13 @@ impl Chain {
     /// # Errors
     /// [`ChainError::NonceRule`] if the nonce rule does not accept the nonce. The chain is unchanged then.
     pub fn append(&mut self, operation: Operation, request: RequestId, nonce: Nonce) -> Result<Hash, ChainError> {
+        let previous = self.last_hash();
         let text = write_text(&mut self.text, &operation);
         if !nonce.is_accepted_for(text) {
             return Err(ChainError::NonceRule { height: self.length() + 1, operation: operation.to_string(), nonce });
         }
-        let hash = hash_behind(text, nonce, self.blocks.last());
-        self.link(operation, request, nonce, hash);
+        let hash = hash::of_block(text, nonce, previous);
+        self.blocks.push(Rc::new(Block::new(operation, request, nonce, (previous, hash))));
         Ok(hash)
     }
 
@@ -67,12 +68,8 @@ impl Chain {
         }
         // A block that this process has checked is shared, and cannot have changed since.
         if self.proof == Proof::Hashes && !block.checked.is_set() {
-            let message = write_text(&mut self.text, &block.operation);
-            check_nonce_is_least(message, block.nonce, height)?;
-            let expected = hash::of_block(message, block.nonce, block.previous);
-            if block.hash != expected {
-                return Err(ChainError::Hash { height, expected, found: block.hash });
-            }
+            let text = write_text(&mut self.text, &block.operation);
+            check_proof(height, text, block.nonce, block.previous, block.hash)?;
             block.checked.set();
         }
         self.blocks.push(block);
@@ -81,23 +78,15 @@ impl Chain {
 
     /// Appends a block with an operation and its least nonce.
     pub fn mine(&mut self, operation: Operation, request: RequestId) {
-        match self.proof {
-            Proof::Hashes => {
-                let text = write_text(&mut self.text, &operation);
-                let nonce = Nonce::search(text);
-                let hash = hash_behind(text, nonce, self.blocks.last());
-                // The nonce and the hash were computed here, and need no check.
-                self.link(operation, request, nonce, hash).checked.set();
-            }
-            Proof::Nothing => {
-                self.link(operation, request, Nonce(0), Hash([0; 32]));
-            }
+        let mut block = Block::new(operation, request, Nonce(0), (self.last_hash(), Hash([0; 32])));
+        if self.proof == Proof::Hashes {
+            let text = write_text(&mut self.text, &block.operation);
+            block.nonce = Nonce::search(text);
+            block.hash = hash::of_block(text, block.nonce, block.previous);
+            // The nonce and the hash were computed here, and need no check.
+            block.checked.set();
         }
-    }
-
-    fn link(&mut self, operation: Operation, request: RequestId, nonce: Nonce, hash: Hash) -> &Block {
-        self.blocks.push(Rc::new(Block::new(operation, request, nonce, (self.last_hash(), hash))));
-        self.blocks.last().expect("it was just added")
+        self.blocks.push(Rc::new(block));
     }
 
     /// Removes the blocks above the height `length`, and returns them in order.
@@ -137,11 +126,6 @@ impl Chain {
     pub fn records_after(&self, skipped: u64) -> impl Iterator<Item = BlockRecord> + '_ {
         (skipped + 1..).zip(self.blocks_after(skipped)).map(|(height, block)| block.record(height))
     }
-}
-
-/// Returns the hash of the block that follows `last` and has this operation.
-fn hash_behind(operation: &str, nonce: Nonce, last: Option<&Rc<Block>>) -> Hash {
-    hash::of_block(operation, nonce, last.map(|block| block.hash))
 }
 
 /// Writes the canonical text of an operation into a buffer that is used again.
@@ -225,41 +209,30 @@ fn or_none(hash: &Option<Hash>) -> String {
 pub fn verify(records: &[BlockRecord]) -> Result<(), ChainError> {
     let mut previous = None;
     for (expected, record) in (1..).zip(records) {
-        verify_block(expected, previous, record)?;
+        let height = record.height;
+        if height != expected {
+            return Err(ChainError::Height { expected, found: height });
+        }
+        if record.previous != previous {
+            return Err(ChainError::Link { height, expected: previous, found: record.previous });
+        }
+        check_proof(height, &record.operation, record.nonce, previous, record.hash)?;
         previous = Some(record.hash);
     }
     Ok(())
 }
 
-fn verify_block(expected_height: u64, previous: Option<Hash>, record: &BlockRecord) -> Result<(), ChainError> {
-    let BlockRecord { height, ref operation, nonce, .. } = *record;
-    if height != expected_height {
-        return Err(ChainError::Height { expected: expected_height, found: height });
-    }
-    if record.previous != previous {
-        return Err(ChainError::Link { height, expected: previous, found: record.previous });
-    }
-    check_nonce_is_least(operation, nonce, height)?;
-    let expected = hash::of_block(operation, nonce, previous);
-    if record.hash != expected {
-        return Err(ChainError::Hash { height, expected, found: record.hash });
-    }
-    Ok(())
-}
-
-/// Checks that the nonce rule accepts a nonce for an operation, and no smaller one.
-fn check_nonce_is_least(operation: &str, nonce: Nonce, height: u64) -> Result<(), ChainError> {
-    let least = Nonce::search(operation);
+/// Checks that a block with this text has the least nonce that the nonce rule accepts, and the hash of its content.
+fn check_proof(height: u64, text: &str, nonce: Nonce, previous: Option<Hash>, found: Hash) -> Result<(), ChainError> {
+    let least = Nonce::search(text);
     if nonce == least {
-        return Ok(());
-    }
-    let is_accepted = nonce.is_accepted_for(operation);
-    let operation = operation.to_owned();
-    Err(if is_accepted {
-        ChainError::NotLeast { height, operation, nonce, least }
+        let expected = hash::of_block(text, nonce, previous);
+        if found == expected { Ok(()) } else { Err(ChainError::Hash { height, expected, found }) }
+    } else if nonce.is_accepted_for(text) {
+        Err(ChainError::NotLeast { height, operation: text.to_owned(), nonce, least })
     } else {
-        ChainError::NonceRule { height, operation, nonce }
-    })
+        Err(ChainError::NonceRule { height, operation: text.to_owned(), nonce })
+    }
 }
 
 #[cfg(test)]

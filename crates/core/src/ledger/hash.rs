@@ -22,7 +22,7 @@ pub fn of_block(operation: &str, nonce: Nonce, previous: Option<Hash>) -> Hash {
 
 /// Computes the hash of a block. `message` contains the operation, and the rest of the hashed text is appended to it.
 pub(super) fn of_linked(message: &mut String, nonce: Nonce, previous: Option<Hash>) -> Hash {
-    nonce.push_onto(message);
+    message.push_str(itoa::Buffer::new().format(nonce.0));
     match previous {
         Some(previous) => message.push_str(const_hex::Buffer::<32>::new().format(&previous.0)),
         None => message.push_str("None"),

@@ -95,19 +95,14 @@ pub(super) fn hash(operation: &str, nonce: Nonce, previous: Option<Hash>) -> Has
         if operation.len() > LONGEST {
             return compute();
         }
-        let is_it = |known: &KnownHash| {
-            (known.nonce, known.previous) == (nonce, previous) && known.operation == operation && known.hash.is_some()
-        };
+        let is_it =
+            |known: &KnownHash| known.nonce == nonce && known.previous == previous && known.operation == operation;
         let known = place(places(hashes, operation, previous), is_it);
-        if is_it(known)
-            && let Some(hash) = known.hash
-        {
-            return hash;
+        if !is_it(known) {
+            operation.clone_into(&mut known.operation);
+            (known.nonce, known.previous, known.hash) = (nonce, previous, None);
         }
-        let hash = compute();
-        operation.clone_into(&mut known.operation);
-        (known.nonce, known.previous, known.hash) = (nonce, previous, Some(hash));
-        hash
+        *known.hash.get_or_insert_with(compute)
     })
 }
 

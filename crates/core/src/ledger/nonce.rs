@@ -33,18 +33,8 @@ impl Nonce {
     pub(super) fn completes(self, prefix: &Sha256) -> bool {
         let mut digest = prefix.clone();
         digest.update(itoa::Buffer::new().format(self.0));
-        is_accepted(&digest.finalize())
+        digest.finalize().last().is_some_and(|last| last & 15 <= 2)
     }
-
-    /// Appends the nonce in decimal.
-    pub(super) fn push_onto(self, text: &mut String) {
-        text.push_str(itoa::Buffer::new().format(self.0));
-    }
-}
-
-/// Returns whether the nonce rule accepts the digest of an operation's canonical text followed by a nonce.
-fn is_accepted(digest: &[u8]) -> bool {
-    digest.last().is_some_and(|last| last & 15 <= 2)
 }
 
 impl fmt::Display for Nonce {

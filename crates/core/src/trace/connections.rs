@@ -94,8 +94,7 @@ impl ConnectionEvent {
 
 #[derive(Debug)]
 struct Connection {
-    number: u64,
-    service: Service,
+    name: ConnectionName,
     /// The initial sequence number of the side that connects. A SYN with another one opens another connection.
     first: u32,
     state: State,
@@ -109,11 +108,6 @@ struct Connection {
 }
 
 impl Connection {
-    fn name(&self) -> ConnectionName {
-        let (from, to, port) = self.service;
-        ConnectionName { number: self.number, from, to, port }
-    }
-
     /// Takes note that the sender of one stream has ended it. Returns the lengths of both streams, if that was the second
     /// one to end.
     fn end_stream(&mut self, way: usize, end: u32) -> Option<[u64; 2]> {
@@ -171,10 +165,10 @@ impl fmt::Display for ConnectionCounts {
         let names = counts.keys().map(|(from, to, port)| format!("{from} -> {to}:{port}"));
         let names: Vec<_> = names.collect();
         let width = names.iter().map(String::len).max().unwrap_or(0);
-        names
-            .iter()
-            .zip(counts.values())
-            .try_for_each(|(name, counts)| write!(formatter, "\n  {name:width$}  {counts}"))
+        for (name, counts) in names.iter().zip(counts.values()) {
+            write!(formatter, "\n  {name:width$}  {counts}")?;
+        }
+        Ok(())
     }
 }
 
@@ -196,19 +190,18 @@ impl Connections {
             return None;
         }
         self.number += 1;
-        let (service, first) = ((from, to, ends.1.port()), segment.number);
+        let (first, port) = (segment.number, ends.1.port());
+        let name = ConnectionName { number: self.number, from, to, port };
         let connection = Connection {
-            number: self.number,
-            service,
+            name,
             first,
             state: State::Asked,
             ends: [first.wrapping_add(1), 0],
             bytes: [0; 2],
             stream_ends: [None; 2],
         };
-        let name = connection.name();
         self.last.insert(ends, connection);
-        self.counts.entry(service).or_default().unanswered += 1;
+        self.counts.entry((from, to, port)).or_default().unanswered += 1;
         Some((name, ConnectionEvent::Asked))
     }
 
@@ -218,14 +211,15 @@ impl Connections {
             return None;
         }
         let bytes = connection.end_stream(way, segment.end())?;
-        Some((connection.name(), ConnectionEvent::Closed { bytes }))
+        Some((connection.name, ConnectionEvent::Closed { bytes }))
     }
 
     /// Takes note of a packet that arrives, and returns what it changes in its connection, other than the number of bytes.
     pub fn note_arrived(&mut self, packet: &[u8]) -> Option<(ConnectionName, ConnectionEvent)> {
         let segment = Segment::parse(packet)?;
         let (connection, way) = find(&mut self.last, &segment)?;
-        let counts = self.counts.entry(connection.service).or_default();
+        let ConnectionName { from, to, port, .. } = connection.name;
+        let counts = self.counts.entry((from, to, port)).or_default();
         let is_reset = segment.has(Segment::RST);
         let event = match connection.state {
             State::Asked if way == 1 && is_reset => {
@@ -258,7 +252,7 @@ impl Connections {
             }
             State::Asked | State::Open | State::Refused | State::Reset => None,
         };
-        event.map(|event| (connection.name(), event))
+        event.map(|event| (connection.name, event))
     }
 }
 

@@ -20,12 +20,12 @@ use crate::wire::json::write_json;
 
 /// The first line, below its only key `recording`.
 #[derive(Deserialize)]
-struct OldHeader {
-    format: u32,
+pub(super) struct OldHeader {
+    pub format: u32,
     protocol: String,
     revision: Option<Revision>,
     #[serde(flatten)]
-    setup: Setup,
+    pub setup: Setup,
     session: Option<u64>,
 }
 
@@ -50,7 +50,7 @@ enum OldLine {
 
 /// The conversion of one recording.
 pub(super) struct Migration {
-    header: OldHeader,
+    pub header: OldHeader,
     lines: RecordingLines,
 }
 
@@ -63,11 +63,6 @@ impl Migration {
         }
         let First { recording: header } = serde_json::from_str(first_line).ok()?;
         Some(Self { lines: RecordingLines::new(header.setup.name), header })
-    }
-
-    /// Returns the version of the format, and the recorded node.
-    pub fn version_and_node(&self) -> (u32, NodeName) {
-        (self.header.format, self.header.setup.name)
     }
 
     /// Returns the line of a trace for the next line of the recording.

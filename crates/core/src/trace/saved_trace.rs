@@ -295,10 +295,10 @@ impl<R: BufRead> SavedTrace<R> {
         trace.read_line()?;
         trace.migration = Migration::after(&trace.text);
         let header = serde_json::from_str(&trace.text).ok().filter(|header: &Header| header.format == FORMAT);
-        let ((version, node), known) = match (header, &trace.migration) {
+        let (version, node, known) = match (header, &trace.migration) {
             (Some(Header { version: TRACE_VERSION, recording: None, .. }), _) => return Ok(trace),
-            (Some(Header { version, recording: Some(node), .. }), _) => ((version, node), RECORDING_VERSION),
-            (None, Some(migration)) => (migration.version_and_node(), 1),
+            (Some(Header { version, recording: Some(node), .. }), _) => (version, node, RECORDING_VERSION),
+            (None, Some(Migration { header, .. })) => (header.format, header.setup.name, 1),
             (Some(_) | None, _) => return Err(TraceError::Header),
         };
         if version != known {
@@ -408,23 +408,8 @@ impl<R: BufRead> SavedTrace<R> {
 
     fn read_event(&self) -> serde_json::Result<SavedEvent<'_>> {
         let missing = serde_json::Error::missing_field;
-        let Line {
-            event,
-            kind,
-            node,
-            protocol,
-            run,
-            revision,
-            line,
-            outputs,
-            after,
-            files,
-            fault,
-            file,
-            order,
-            plan,
-            text,
-        } = serde_json::from_str(&self.text)?;
+        let fields: Line<'_> = serde_json::from_str(&self.text)?;
+        let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, file, .. } = fields;
         let line = || line.map(RawValue::get).ok_or_else(|| missing("line"));
         let outputs = outputs.map(|outputs| outputs.into_iter().map(RawValue::get).collect());
         let what = match kind {
@@ -433,10 +418,10 @@ impl<R: BufRead> SavedTrace<R> {
             "step" => SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default() },
             "flushed" => SavedNodeEvent::Flushed(outputs),
             "output" => SavedNodeEvent::Output(line()?),
-            "input_refused" => SavedNodeEvent::InputRefused(text.ok_or_else(|| missing("text"))?),
-            "disk" => SavedNodeEvent::Disk { fault: fault.ok_or_else(|| missing("fault"))?, file },
-            "threads" => SavedNodeEvent::ThreadsPlanned(plan.ok_or_else(|| missing("plan"))?),
-            "disk_order" => SavedNodeEvent::DiskOrdered(order.ok_or_else(|| missing("order"))?),
+            "input_refused" => SavedNodeEvent::InputRefused(fields.text.ok_or_else(|| missing("text"))?),
+            "disk" => SavedNodeEvent::Disk { fault: fields.fault.ok_or_else(|| missing("fault"))?, file },
+            "threads" => SavedNodeEvent::ThreadsPlanned(fields.plan.ok_or_else(|| missing("plan"))?),
+            "disk_order" => SavedNodeEvent::DiskOrdered(fields.order.ok_or_else(|| missing("order"))?),
             // `next_event` passes only the kinds that are handled here, so the others are deaths.
             _ => SavedNodeEvent::Died { after, files },
         };

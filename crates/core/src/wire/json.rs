@@ -114,7 +114,7 @@ pub fn write_number(out: &mut Vec<u8>, number: u64) {
 /// Parses a whole number as JSON writes it: decimal, without leading zeros.
 pub fn parse_whole(digits: &str) -> Option<u64> {
     let is_whole = digits == "0" || digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.starts_with('0');
-    digits.parse().ok().filter(|_| is_whole)
+    if is_whole { digits.parse().ok() } else { None }
 }
 
 /// Splits a text at the first `separator`, an ASCII character. This is for separators within the first few bytes, where

@@ -72,24 +72,19 @@ impl fmt::Display for ServerRole {
 /// The JSON is `{"digest":"…","length":3,"store":[["a","1"]]}`. A user's own server may leave out the fields that it
 /// does not have, and add others, which the master ignores.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(default)]
 pub struct StateChange {
     /// The digest of the store.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
     /// The length of the chain, in blocks.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub length: Option<u64>,
     /// The role of the server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<ServerRole>,
     /// The greatest ballot number or term that the server knows. Of two leaders, the one with the greater number leads.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
     /// The number of requests and blocks that wait to be decided.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued: Option<u64>,
     /// The keys whose values changed, with their new values, in the order of the changes.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub store: Vec<(Value, Value)>,
 }
 

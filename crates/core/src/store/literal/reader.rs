@@ -23,12 +23,6 @@ struct Reader<'t> {
     depth: usize,
 }
 
-/// A member between braces, of a set or a dict.
-enum Member {
-    Single(Literal),
-    Pair(Literal, Literal),
-}
-
 impl<'t> Reader<'t> {
     fn literal(&mut self) -> Result<Literal, LocatedLiteralError> {
         let start = self.at;
@@ -100,13 +94,7 @@ impl<'t> Reader<'t> {
     /// Reads a tuple. A single literal without a comma is not a tuple, but only in parentheses.
     fn tuple(&mut self, open: usize) -> Result<Literal, LocatedLiteralError> {
         let (mut members, ends_with_comma) = self.members(open, ')')?;
-        match members.pop() {
-            Some(only) if members.is_empty() && !ends_with_comma => Ok(only),
-            last => {
-                members.extend(last);
-                Ok(Literal::Tuple(members))
-            }
-        }
+        Ok(if members.len() == 1 && !ends_with_comma { members.remove(0) } else { Literal::Tuple(members) })
     }
 
     /// Reads all members up to the closing bracket. Returns them, and whether a comma precedes the bracket.
@@ -122,58 +110,51 @@ impl<'t> Reader<'t> {
 
     /// Reads a dict or a set. The first member determines which.
     fn braces(&mut self, open: usize) -> Result<Literal, LocatedLiteralError> {
-        let (mut pairs, mut members): (Unique<(Literal, Literal)>, Unique<Literal>) = Default::default();
+        let (mut pairs, mut members): (Vec<(Literal, Literal)>, Vec<Literal>) = Default::default();
+        let mut indices = BTreeMap::new();
         while !self.closes(open, '}')? {
             let start = self.at;
-            let (identity, member) = self.member()?;
+            let key = self.literal()?;
+            let Some(identity) = key.identity() else {
+                return LocatedLiteralError::new(LiteralError::Unhashable, start..self.at);
+            };
+            let index = *indices.entry(identity).or_insert(pairs.len() + members.len());
+            let value = self.value_after_colon()?;
             let here = start..self.at;
-            match member {
-                Member::Single(_) if !pairs.items.is_empty() => {
-                    return LocatedLiteralError::new(LiteralError::MissingColon, here);
-                }
-                Member::Pair(..) if !members.items.is_empty() => {
+            match value {
+                None if !pairs.is_empty() => return LocatedLiteralError::new(LiteralError::MissingColon, here),
+                Some(_) if !members.is_empty() => {
                     return LocatedLiteralError::new(LiteralError::SetMemberWithValue, here);
                 }
                 // The first of several equal members stays, as in Python.
-                Member::Single(member) => drop(members.place(identity, || member)),
-                Member::Pair(key, value) => {
-                    // A repeated key stays as it was first written, and has the last value, as in Python.
-                    if let Some(known) = pairs.place(identity, || (key, value.clone())) {
-                        known.1 = value;
-                    }
-                }
+                None if index < members.len() => {}
+                None => members.push(key),
+                // A repeated key stays as it was first written, and has the last value, as in Python.
+                Some(value) if index < pairs.len() => pairs[index].1 = value,
+                Some(value) => pairs.push((key, value)),
             }
             self.separator(open, '}')?;
         }
-        // Empty braces are a dict.
-        if members.items.is_empty() {
-            return Ok(Literal::Dictionary(pairs.items));
-        }
         // A fixed order makes equal sets print alike.
-        members.items.sort_by_cached_key(Literal::value);
-        Ok(Literal::Set(members.items))
+        members.sort_by_cached_key(Literal::value);
+        // Empty braces are a dict.
+        Ok(if members.is_empty() { Literal::Dictionary(pairs) } else { Literal::Set(members) })
     }
 
-    /// Reads a member of a set, or a key of a dict with its value. Returns it with the identity by which Python
-    /// compares it.
-    fn member(&mut self) -> Result<(String, Member), LocatedLiteralError> {
-        let start = self.at;
-        let first = self.literal()?;
-        let Some(identity) = first.identity() else {
-            return LocatedLiteralError::new(LiteralError::Unhashable, start..self.at);
-        };
-        self.skip_blanks();
+    /// Reads a colon and the value after it, if a colon follows.
+    fn value_after_colon(&mut self) -> Result<Option<Literal>, LocatedLiteralError> {
+        self.skip_spaces();
         if self.peek() != Some(':') {
-            return Ok((identity, Member::Single(first)));
+            return Ok(None);
         }
         self.at += 1;
-        self.skip_blanks();
-        Ok((identity, Member::Pair(first, self.literal()?)))
+        self.skip_spaces();
+        self.literal().map(Some)
     }
 
     /// Skips the closing bracket, if it is at this position. Returns whether it was.
     fn closes(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
-        self.skip_blanks();
+        self.skip_spaces();
         match self.peek() {
             None => LocatedLiteralError::new(LiteralError::UnclosedBracket(close), open..open + 1),
             Some(c) if c == close => {
@@ -186,7 +167,7 @@ impl<'t> Reader<'t> {
 
     /// Skips the comma after a member. Returns whether there was one: the last member may have none.
     fn separator(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
-        self.skip_blanks();
+        self.skip_spaces();
         match self.peek() {
             None => LocatedLiteralError::new(LiteralError::UnclosedBracket(close), open..open + 1),
             Some(',') => {
@@ -198,7 +179,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_spaces(&mut self) {
         self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t']).len();
     }
 
@@ -208,31 +189,5 @@ impl<'t> Reader<'t> {
 
     fn rest(&self) -> &'t str {
         &self.text[self.at..]
-    }
-}
-
-/// Items in the order in which they were added, without duplicates.
-struct Unique<T> {
-    items: Vec<T>,
-    places: BTreeMap<String, usize>,
-}
-
-impl<T> Default for Unique<T> {
-    fn default() -> Self {
-        Self { items: Vec::new(), places: BTreeMap::new() }
-    }
-}
-
-impl<T> Unique<T> {
-    /// Adds an item, unless there is one with this identity already. Returns that one.
-    fn place(&mut self, identity: String, make: impl FnOnce() -> T) -> Option<&mut T> {
-        match self.places.entry(identity) {
-            std::collections::btree_map::Entry::Occupied(known) => Some(&mut self.items[*known.get()]),
-            std::collections::btree_map::Entry::Vacant(free) => {
-                free.insert(self.items.len());
-                self.items.push(make());
-                None
-            }
-        }
     }
 }

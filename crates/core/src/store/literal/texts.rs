@@ -71,7 +71,7 @@ fn escape(line: &str, at: usize, text: &mut String) -> Result<usize, LocatedLite
         'r' => '\r',
         't' => '\t',
         'v' => '\u{b}',
-        '0'..='7' => return octal(line, at, text),
+        '0'..='7' => return Ok(octal(line, at, text)),
         'x' => return hexadecimal(line, at, 2, text),
         'u' => return hexadecimal(line, at, 4, text),
         'U' => return hexadecimal(line, at, 8, text),
@@ -87,35 +87,22 @@ fn escape(line: &str, at: usize, text: &mut String) -> Result<usize, LocatedLite
 }
 
 /// Appends the character of an octal escape, which has one to three digits.
-fn octal(line: &str, at: usize, text: &mut String) -> Result<usize, LocatedLiteralError> {
+fn octal(line: &str, at: usize, text: &mut String) -> usize {
     let digits = line[at + 1..].bytes().take(3).take_while(|byte| (b'0'..=b'7').contains(byte)).count();
     let end = at + 1 + digits;
-    push_number(&line[at + 1..end], 8, at..end, text)
+    text.extend(u32::from_str_radix(&line[at + 1..end], 8).ok().and_then(char::from_u32));
+    end
 }
 
 fn hexadecimal(line: &str, at: usize, digits: usize, text: &mut String) -> Result<usize, LocatedLiteralError> {
     let found = line[at + 2..].bytes().take(digits).take_while(u8::is_ascii_hexdigit).count();
     let end = at + 2 + found;
-    if found < digits {
-        LocatedLiteralError::new(LiteralError::IncompleteEscape, at..end)
-    } else {
-        push_number(&line[at + 2..end], 16, at..end, text)
-    }
-}
-
-fn push_number(
-    digits: &str,
-    radix: u32,
-    range: std::ops::Range<usize>,
-    text: &mut String,
-) -> Result<usize, LocatedLiteralError> {
-    let number = u32::from_str_radix(digits, radix).unwrap_or(u32::MAX);
-    match char::from_u32(number) {
-        Some(letter) => {
-            text.push(letter);
-            Ok(range.end)
+    match u32::from_str_radix(&line[at + 2..end], 16) {
+        Ok(number) if found == digits && number <= u32::from(char::MAX) => {
+            let surrogate = LocatedLiteralError { error: LiteralError::Surrogate, range: at..end };
+            text.push(char::from_u32(number).ok_or(surrogate)?);
+            Ok(end)
         }
-        None if (0xd800..0xe000).contains(&number) => LocatedLiteralError::new(LiteralError::Surrogate, range),
-        None => LocatedLiteralError::new(LiteralError::IncompleteEscape, range),
+        Ok(_) | Err(_) => LocatedLiteralError::new(LiteralError::IncompleteEscape, at..end),
     }
 }
