@@ -232,13 +232,12 @@ fn too_many(name: &str, operations: usize) -> String {
 /// Whether an order of operations explains all answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Explanation {
-    /// An order that explains all answers, as indices of operations.
-    Order(Vec<usize>),
+    /// An order that explains all answers exists.
+    Order,
     /// No order explains all answers. That of the operation at this index is the first that cannot be explained.
     NoneFor(usize),
-    /// No order explains all answers up to that of the operation at this index. To find the first that cannot be explained
-    /// took more time or memory than the budget.
-    NoneUpTo(usize),
+    /// No order explains all answers, and the budget did not suffice to find the first wrong one.
+    NoneAtAll,
     /// Undecided: the search took more time or memory than its budget.
     TooLarge,
 }
@@ -251,14 +250,13 @@ pub enum Explanation {
 #[must_use]
 pub fn explanation(calls: &[Call], model: ModelName, budget: &Budget<'_>) -> Explanation {
     let operations = operations_of(calls, model).expect("the calls are operations on keys");
-    let place_of = |place: usize| {
-        let found = calls.binary_search_by_key(&operations[place].begun, |call| call.begun.number);
-        found.expect("each operation is a call")
-    };
     match judge_key(&NumberedKey::of(&operations.iter().collect::<Vec<_>>(), model), budget) {
-        KeyVerdict::Order(order) => Explanation::Order(order.into_iter().map(place_of).collect()),
-        KeyVerdict::NoneFor(place, _) => Explanation::NoneFor(place_of(place)),
-        KeyVerdict::NoneUpTo(place) => Explanation::NoneUpTo(place_of(place)),
+        KeyVerdict::Order(_) => Explanation::Order,
+        KeyVerdict::NoneFor(index, _) => {
+            let found = calls.binary_search_by_key(&operations[index].begun, |call| call.begun.number);
+            Explanation::NoneFor(found.expect("each operation is a call"))
+        }
+        KeyVerdict::NoneUpTo(_) => Explanation::NoneAtAll,
         KeyVerdict::TooLarge => Explanation::TooLarge,
     }
 }

@@ -85,6 +85,16 @@ pub enum Answer {
 }
 
 impl CallOutcome {
+    /// Returns the `type` of a completion with this outcome in a history.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Answered(_) => "ok",
+            Self::Refused(_) => "fail",
+            Self::Unknown => "info",
+        }
+    }
+
     /// Returns what the end of an operation proves. `requests` is how many requests the client sent for it, and
     /// `is_repeated` whether the server answers the repetition of a request as it has answered the request.
     #[must_use]
@@ -216,6 +226,13 @@ impl Call {
     pub fn is_mismatch(&self) -> bool {
         let is_cas = matches!(self.request, Request::Operation(Operation::Cas { .. })) || self.kind() == "cas";
         is_cas && matches!(self.outcome, CallOutcome::Refused(code) if MISMATCHES.contains(&code))
+    }
+
+    /// Returns whether the call succeeded, or was refused because of what its key held.
+    #[must_use]
+    pub fn shows_state(&self) -> bool {
+        matches!(self.outcome, CallOutcome::Answered(_) | CallOutcome::Refused(ErrorCode::KEY_DOES_NOT_EXIST))
+            || self.is_mismatch()
     }
 
     /// Returns when it became known whether the call took effect; `None` if that is unknown.

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use splitbrain_core::store::{Operation, Value};
 
-use crate::history::call::{Call, CallOutcome, Moment, Request};
+use crate::history::call::{Call, Moment, Request};
 use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
 use crate::history::value::as_edn;
 
@@ -17,9 +17,9 @@ pub fn for_knossos(calls: &[Call]) -> String {
     const NONE: &str = ":none";
     let mut edn = Edn::default();
     for kind in ["invoke", "ok"] {
-        edn.line(0, -1, kind, ":write", NONE);
+        edn.line(Moment::default(), -1, kind, ":write", NONE);
     }
-    for Entry { call, kind, time, .. } in entries(calls) {
+    for Entry { call, kind, moment } in entries(calls) {
         let Request::Operation(operation) = &call.request else { continue };
         let (f, value) = match operation {
             Operation::Put { value, .. } => (":write", term(value)),
@@ -27,7 +27,7 @@ pub fn for_knossos(calls: &[Call]) -> String {
             Operation::Get { .. } if kind != "ok" => (":read", "nil".to_owned()),
             Operation::Get { .. } => (":read", call.found().map_or_else(|| NONE.to_owned(), term)),
         };
-        edn.line(time, call.process, kind, f, &value);
+        edn.line(moment, call.process, kind, f, &value);
     }
     edn.text
 }
@@ -37,7 +37,7 @@ pub fn for_knossos(calls: &[Call]) -> String {
 #[must_use]
 pub fn for_elle(calls: &[Call]) -> String {
     let mut edn = Edn::default();
-    for Entry { call, kind, time, .. } in entries(calls) {
+    for Entry { call, kind, moment } in entries(calls) {
         let Request::Operation(operation) = &call.request else { continue };
         let has_succeeded = kind == "ok";
         let transaction = match operation {
@@ -53,7 +53,7 @@ pub fn for_elle(calls: &[Call]) -> String {
                 format!("[[:r {key} {read}] [:w {key} {}]]", term(to))
             }
         };
-        edn.line(time, call.process, kind, ":txn", &transaction);
+        edn.line(moment, call.process, kind, ":txn", &transaction);
     }
     edn.text
 }
@@ -62,7 +62,7 @@ pub fn for_elle(calls: &[Call]) -> String {
 #[must_use]
 pub fn transactions_for_elle(calls: &[Call]) -> String {
     let mut edn = Edn::default();
-    for Entry { call, kind, time, .. } in entries(calls).into_iter().filter(|entry| entry.call.kind() == "txn") {
+    for Entry { call, kind, moment } in entries(calls).into_iter().filter(|entry| entry.call.kind() == "txn") {
         let body = match call.answer() {
             Some(answer) if kind == "ok" => answer,
             _ => call.body(),
@@ -73,7 +73,7 @@ pub fn transactions_for_elle(calls: &[Call]) -> String {
             format!("[:{name} {} {}]", as_edn(&step[1]), as_edn(&step[2]))
         });
         let steps = steps.collect::<Vec<_>>().join(" ");
-        edn.line(time, call.process, kind, ":txn", &format!("[{steps}]"));
+        edn.line(moment, call.process, kind, ":txn", &format!("[{steps}]"));
     }
     edn.text
 }
@@ -83,34 +83,16 @@ struct Entry<'c> {
     call: &'c Call,
     /// `invoke`, `ok`, `fail` or `info`.
     kind: &'static str,
-    /// The time in nanoseconds.
-    time: u64,
-    /// The position in the history.
-    number: u64,
+    moment: Moment,
 }
 
 /// Returns the invocations and ends of calls, in the order of the history.
 fn entries(calls: &[Call]) -> Vec<Entry<'_>> {
-    let entry = |call, kind, Moment { number, at }: Moment| Entry {
-        call,
-        kind,
-        time: at.0 * NANOSECONDS_IN_A_MICROSECOND,
-        number,
-    };
-    let of_call = |call: &'_ Call| {
-        let kind = match call.outcome {
-            CallOutcome::Answered(_) => "ok",
-            CallOutcome::Refused(_) => "fail",
-            CallOutcome::Unknown => "info",
-        };
-        (kind, call.ended)
-    };
-    let mut entries: Vec<_> = calls.iter().map(|call| entry(call, "invoke", call.begun)).collect();
-    entries.extend(calls.iter().filter_map(|call| {
-        let (kind, ended) = of_call(call);
-        Some(entry(call, kind, ended?))
-    }));
-    entries.sort_by_key(|entry| entry.number);
+    let mut entries: Vec<_> = calls.iter().map(|call| Entry { call, kind: "invoke", moment: call.begun }).collect();
+    for call in calls {
+        entries.extend(call.ended.map(|moment| Entry { call, kind: call.outcome.name(), moment }));
+    }
+    entries.sort_by_key(|entry| entry.moment.number);
     entries
 }
 
@@ -122,8 +104,8 @@ struct Edn {
 }
 
 impl Edn {
-    fn line(&mut self, time: u64, process: i64, kind: &str, f: &str, value: &str) {
-        let index = self.lines;
+    fn line(&mut self, moment: Moment, process: i64, kind: &str, f: &str, value: &str) {
+        let (index, time) = (self.lines, moment.at.0 * NANOSECONDS_IN_A_MICROSECOND);
         self.lines += 1;
         writeln!(
             self.text,

@@ -35,8 +35,12 @@ pub struct CallLog {
 }
 
 /// Observes a run, and writes its history.
+#[derive(Default)]
 pub struct History {
-    output: Output,
+    /// The stream, if the history is written as text, with the buffer for its next line.
+    file: Option<(Sink, JsonLine)>,
+    /// The log, if the history is in memory: a check during the run would spend most of its time on parsing text.
+    memory: Option<Rc<RefCell<CallLog>>>,
     /// How many lines the file has after its header.
     lines: u64,
     /// How many processes there were, which is also the number of the next one.
@@ -51,14 +55,6 @@ pub struct History {
     own_servers: BTreeSet<NodeName>,
     /// The operations of each client that timed out, in the order of their invocations: an answer may still come.
     timed_out: BTreeMap<NodeName, VecDeque<Call>>,
-}
-
-/// Where the history is written.
-enum Output {
-    /// To a stream, as text, with the buffer for its next line.
-    Lines(Sink, JsonLine),
-    /// To memory: a check during the run would spend most of its time on writing and parsing text.
-    Memory(Rc<RefCell<CallLog>>),
 }
 
 /// A call in progress.
@@ -86,26 +82,14 @@ impl History {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", "splitbrain history").field("version", HISTORY_VERSION).end())?;
-        Ok(Self::into_output(Output::Lines(sink, line)))
+        Ok(Self { file: Some((sink, line)), ..Self::default() })
     }
 
     /// Starts a history in memory, and returns its log as well.
     #[must_use]
     pub fn in_memory() -> (Self, Rc<RefCell<CallLog>>) {
         let log = Rc::<RefCell<CallLog>>::default();
-        (Self::into_output(Output::Memory(Rc::clone(&log))), log)
-    }
-
-    fn into_output(output: Output) -> Self {
-        Self {
-            output,
-            lines: 0,
-            processes: 0,
-            process_of: BTreeMap::new(),
-            open: BTreeMap::new(),
-            own_servers: BTreeSet::new(),
-            timed_out: BTreeMap::new(),
-        }
+        (Self { memory: Some(Rc::clone(&log)), ..Self::default() }, log)
     }
 
     /// Returns the moment of the next line, and counts that line.
@@ -134,19 +118,13 @@ impl History {
         let (ended, outcome) = (None, CallOutcome::Unknown);
         let call =
             Call { process, client, server, request, event: header.event, begun, ended, outcome, workload, is_last };
-        let place = match &mut self.output {
-            Output::Lines(sink, line) => {
-                write_line(line, header, &call, "invoke", None);
-                sink.bytes(line.end())?;
-                0
-            }
-            Output::Memory(log) => {
-                let mut log = log.borrow_mut();
-                log.last = begun.number;
-                log.calls.push(call.clone());
-                log.calls.len() - 1
-            }
-        };
+        self.write(header, &call, "invoke", None)?;
+        let mut place = 0;
+        if let Some(log) = &self.memory {
+            let mut log = log.borrow_mut();
+            (log.last, place) = (begun.number, log.calls.len());
+            log.calls.push(call.clone());
+        }
         self.open.insert(client, OpenCall { call, msg_id, place });
         Ok(())
     }
@@ -163,19 +141,11 @@ impl History {
         let OpenCall { mut call, place, .. } = self.open.remove(&client).expect("a call that ends was begun");
         let ended = self.next_moment(header);
         (call.ended, call.outcome, call.server) = (Some(ended), outcome, server.or(call.server));
-        let kind = match call.outcome {
-            CallOutcome::Answered(_) => "ok",
-            CallOutcome::Refused(_) => "fail",
-            CallOutcome::Unknown => "info",
-        };
         // The call may take effect at any later time, so its process makes no further one.
         if call.outcome == CallOutcome::Unknown {
             self.process_of.remove(&client);
         }
-        if let Output::Lines(sink, line) = &mut self.output {
-            write_line(line, header, &call, kind, error);
-            sink.bytes(line.end())?;
-        }
+        self.write(header, &call, call.outcome.name(), error)?;
         // Only after a timeout an answer may still come. Any other error was the answer, even if it does not prove that
         // the operation had no effect.
         let may_be_answered = matches!(call.request, Request::Operation(_))
@@ -183,7 +153,7 @@ impl History {
         if may_be_answered {
             self.timed_out.entry(client).or_default().push_back(call.clone());
         }
-        if let Output::Memory(log) = &mut self.output {
+        if let Some(log) = &self.memory {
             let mut log = log.borrow_mut();
             log.last = ended.number;
             call.forget_elements();
@@ -241,13 +211,7 @@ impl History {
             }
             Completion::Error(error) => Some(Error { code: Some(error.code), text: &error.text }),
         };
-        match &mut self.output {
-            Output::Lines(sink, line) => {
-                write_line(line, header, &call, "late", error);
-                sink.bytes(line.end())
-            }
-            Output::Memory(_) => Ok(()),
-        }
+        self.write(header, &call, "late", error)
     }
 
     /// Writes the end of the client's request in progress, if `answer` replies to it. `None` means that the client
@@ -267,52 +231,55 @@ impl History {
 
     /// Writes the end of all calls in progress when the run is over. Their outcomes stay unknown.
     fn abandon(&mut self, header: EventHeader) -> Result<(), SystemError> {
-        let (operations, messages): (Vec<_>, Vec<_>) =
-            self.open.iter().partition(|(_, open)| matches!(open.call.request, Request::Operation(_)));
-        let clients =
-            |open: Vec<(&NodeName, &OpenCall)>| open.into_iter().map(|(client, _)| *client).collect::<Vec<_>>();
-        let (operations, messages) = (clients(operations), clients(messages));
-        for client in operations {
-            let error = Some(Error { code: None, text: "the run stopped" });
-            self.end(header, client, CallOutcome::Unknown, None, error)?;
+        let is_message = |open: &OpenCall| matches!(open.call.request, Request::Message(_));
+        // Operations end before messages.
+        let open: BTreeSet<_> = self.open.iter().map(|(client, open)| (is_message(open), *client)).collect();
+        for (is_message, client) in open {
+            let text = if is_message { "no answer" } else { "the run stopped" };
+            self.end(header, client, CallOutcome::Unknown, None, Some(Error { code: None, text }))?;
         }
-        messages.into_iter().try_for_each(|client| self.end_message(header, client, None))?;
-        match &self.output {
-            Output::Lines(sink, _) => sink.flush(),
-            Output::Memory(_) => Ok(()),
-        }
+        self.file.as_ref().map_or(Ok(()), |(sink, _)| sink.flush())
     }
-}
 
-/// Writes the fields of a call's invocation or end. The caller ends the line.
-fn write_line(line: &mut JsonLine, header: EventHeader, call: &Call, kind: &str, error: Option<Error<'_>>) {
-    let Call { process, client, server, request, begun, ended, workload, .. } = call;
-    line.begin()
-        // Indices are numbered from 0, and the header has none: line 2 has index 0.
-        .field("index", ended.unwrap_or(*begun).number - 2)
-        .field("event", header.event)
-        .field("time", header.at.0 * NANOSECONDS_IN_A_MICROSECOND)
-        .field("process", process)
-        .field("client", client)
-        .field("type", kind);
-    match request {
-        Request::Operation(operation) => {
-            match operation {
-                Operation::Put { key, value } => line.field("f", "put").field("key", key).field("value", value),
-                Operation::Get { key } => line.field("f", "get").field("key", key).field("value", call.found()),
-                Operation::Cas { key, from, to } => line.field("f", "cas").field("key", key).field("value", [from, to]),
-            };
-            line.field_if_any("server", *server).field_if_any("stamp", call.stamp());
-        }
-        Request::Message(body) => {
-            line.field("f", call.kind()).field("value", without_envelope(call.answer().unwrap_or(body)));
-            line.field("server", server);
-            if ended.is_none() {
-                line.field_if_any("workload", workload.as_ref());
+    /// Writes the line of a call's invocation or end, if the history is written as text.
+    fn write(
+        &mut self,
+        header: EventHeader,
+        call: &Call,
+        kind: &str,
+        error: Option<Error<'_>>,
+    ) -> Result<(), SystemError> {
+        let Some((sink, line)) = &mut self.file else { return Ok(()) };
+        let Call { process, client, server, request, begun, ended, workload, .. } = call;
+        line.begin()
+            // Indices are numbered from 0, and the header has none: line 2 has index 0.
+            .field("index", ended.unwrap_or(*begun).number - 2)
+            .field("event", header.event)
+            .field("time", header.at.0 * NANOSECONDS_IN_A_MICROSECOND)
+            .field("process", process)
+            .field("client", client)
+            .field("type", kind);
+        match request {
+            Request::Operation(operation) => {
+                match operation {
+                    Operation::Put { key, value } => line.field("f", "put").field("key", key).field("value", value),
+                    Operation::Get { key } => line.field("f", "get").field("key", key).field("value", call.found()),
+                    Operation::Cas { key, from, to } => {
+                        line.field("f", "cas").field("key", key).field("value", [from, to])
+                    }
+                };
+                line.field_if_any("server", *server).field_if_any("stamp", call.stamp());
+            }
+            Request::Message(body) => {
+                line.field("f", call.kind()).field("value", without_envelope(call.answer().unwrap_or(body)));
+                line.field("server", server);
+                if ended.is_none() {
+                    line.field_if_any("workload", workload.as_ref());
+                }
             }
         }
+        sink.bytes(line.field_if_any("error", error).end())
     }
-    line.field_if_any("error", error);
 }
 
 /// Returns a body without the fields that every message has. The line has the type as `f`, and other fields pair

@@ -3,6 +3,7 @@
 //! Each function gives all spellings of one value the same result. An error is the reason why a token is invalid.
 
 use serde_json::Number;
+use splitbrain_core::base::text::is_digits;
 
 /// The value of a token.
 pub(super) enum Scalar {
@@ -85,10 +86,6 @@ fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
     // -0.0 equals 0.0.
     let float = if sign.is_empty() || size == 0.0 { size } else { -size };
     Ok(Number::from_f64(float).map_or_else(|| Scalar::Literal(format!("##{sign}Inf")), Scalar::Number))
-}
-
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn magnitude(digits: &str, radix: u32) -> Result<u128, &'static str> {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use splitbrain_core::base::listed;
+use splitbrain_core::base::{beginning, listed};
 
 use crate::history::edn::{Edn, EdnError, Reader};
 use crate::history::token::{self, Scalar};
@@ -70,8 +70,7 @@ fn invalid<'t>(token: &'t str, reason: &str) -> EdnError<'t> {
 
 /// Returns the beginning of a string in backquotes, for a message.
 pub(super) fn quoted(text: &str) -> String {
-    let end = text.char_indices().nth(MAX_QUOTED).map_or(text.len(), |(at, _)| at);
-    format!("`{}{}`", text[..end].replace(char::is_control, " "), if end < text.len() { "…" } else { "" })
+    format!("`{}`", beginning(text, MAX_QUOTED).replace(char::is_control, " "))
 }
 
 fn literal(edn: &str) -> Json {

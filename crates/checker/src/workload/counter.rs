@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Dice;
 
-use crate::history::{Call, CallOutcome, kind_of_body};
-use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field, note_silent_servers};
+use crate::history::{Call, CallOutcome};
+use crate::workload::{Workload, WorkloadKind, WorkloadReport, note_silent_servers};
 
 pub(super) const G_COUNTER: WorkloadKind = WorkloadKind {
     name: "g-counter",
@@ -68,15 +68,8 @@ impl Workload for Counter {
         true
     }
 
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        if kind_of_body(request) == "read" { &["value"] } else { &[] }
-    }
-
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        if kind_of_body(request) != "read" {
-            return Ok(());
-        }
-        expect_field(answer, "value", |value| value.as_i64().is_some(), "an integer")
+    fn check_form(&self, _request: &Json, result: &Json) -> Result<(), &'static str> {
+        if result.is_i64() { Ok(()) } else { Err("an integer") }
     }
 
     fn note_others(&mut self, others: &[Call]) {

@@ -14,7 +14,7 @@ use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
 
 use crate::history::{Call, CallOutcome};
-use crate::workload::{Figure, OtherRequests, Workload, WorkloadKind, WorkloadReport, register};
+use crate::workload::{Figure, OtherRequests, Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const DURABLE: WorkloadKind = WorkloadKind {
     name: "durable",
@@ -58,14 +58,6 @@ impl Workload for UniqueWrites {
 
     fn measures_the_end(&self) -> bool {
         true
-    }
-
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        register::answer_fields(request)
-    }
-
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        register::check_answer(request, answer)
     }
 
     fn note_others(&mut self, others: &[Call]) {

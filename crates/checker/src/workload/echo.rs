@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::Dice;
 
 use crate::history::Call;
-use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
+use crate::workload::{Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const ECHO: WorkloadKind =
     WorkloadKind { name: "echo", summary: "servers echo each request's payload", make: |_| Box::new(Echo) };
@@ -25,12 +25,8 @@ impl Workload for Echo {
         true
     }
 
-    fn answer_fields(&self, _request: &Json) -> &'static [&'static str] {
-        &["echo"]
-    }
-
-    fn check_answer(&self, _request: &Json, answer: &Json) -> Result<(), String> {
-        expect_field(answer, "echo", |_| true, "what was sent")
+    fn result_field(&self, _request: &Json) -> Option<&'static str> {
+        Some("echo")
     }
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {

@@ -10,23 +10,22 @@ use splitbrain_core::trace::{Exhibit, LostElement, Problem};
 use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, Moment, kind_of_body};
-use crate::workload::{
-    Figure, Topology, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field, note_silent_servers,
-};
+use crate::workload::{Figure, Topology, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, note_silent_servers};
 
 pub(super) const BROADCAST: WorkloadKind = WorkloadKind {
     name: "broadcast",
     summary: "a message sent to one server must eventually reach all servers",
-    make: |options| Box::new(Elements::new(&WORDS_OF_BROADCAST, options, Some(options.topology))),
+    make: |options| Box::new(Elements::new(WORDS_OF_BROADCAST, options, Some(options.topology))),
 };
 
 pub(super) const G_SET: WorkloadKind = WorkloadKind {
     name: "g-set",
     summary: "clients add elements to a set; every server must eventually have all elements",
-    make: |options| Box::new(Elements::new(&WORDS_OF_G_SET, options, None)),
+    make: |options| Box::new(Elements::new(WORDS_OF_G_SET, options, None)),
 };
 
 /// The names in the messages of a workload.
+#[derive(Default)]
 struct Words {
     /// The `type` of the request that adds an element.
     add: &'static str,
@@ -39,8 +38,9 @@ struct Words {
 const WORDS_OF_BROADCAST: Words = Words { add: "broadcast", element: "message", elements: "messages" };
 const WORDS_OF_G_SET: Words = Words { add: "add", element: "element", elements: "value" };
 
+#[derive(Default)]
 struct Elements {
-    words: &'static Words,
+    words: Words,
     /// The first element of a running workload. The others are the numbers that follow it.
     first: u64,
     /// The elements that were added, in ascending order.
@@ -57,17 +57,9 @@ struct Elements {
 }
 
 impl Elements {
-    fn new(words: &'static Words, options: &WorkloadOptions, topology: Option<Topology>) -> Self {
+    fn new(words: Words, options: &WorkloadOptions, topology: Option<Topology>) -> Self {
         let neighbours = topology.map(|topology| topology.neighbours(&options.servers));
-        Self {
-            words,
-            first: options.first_number,
-            elements: Vec::new(),
-            strangers: Vec::new(),
-            lacking_reads: BTreeMap::new(),
-            others: BTreeSet::new(),
-            neighbours,
-        }
+        Self { words, first: options.first_number, neighbours, ..Self::default() }
     }
 
     /// Returns the index of an element among those of this workload; `None` for any other value.
@@ -116,16 +108,13 @@ impl Workload for Elements {
         true
     }
 
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        if kind_of_body(request) == "read" { std::slice::from_ref(&self.words.elements) } else { &[] }
+    fn result_field(&self, request: &Json) -> Option<&'static str> {
+        (kind_of_body(request) == "read").then_some(self.words.elements)
     }
 
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        if kind_of_body(request) != "read" {
-            return Ok(());
-        }
+    fn check_form(&self, _request: &Json, result: &Json) -> Result<(), &'static str> {
         // Go writes an empty list as null, and Maelstrom takes it.
-        expect_field(answer, self.words.elements, |value| value.is_array() || value.is_null(), "a list")
+        if result.is_array() || result.is_null() { Ok(()) } else { Err("a list") }
     }
 
     fn note_others(&mut self, others: &[Call]) {

@@ -182,26 +182,33 @@ enum Neighbours {
     NoTwoReadWrites,
 }
 
+/// Passes to `precedes` the indices of two calls of which the first succeeded before the second began, unless that
+/// follows from other such pairs. The calls are in the order of their invocations.
+pub(super) fn real_time_order(calls: &[&Call], mut precedes: impl FnMut(usize, usize)) {
+    let has_succeeded = |index: &usize| matches!(calls[*index].outcome, CallOutcome::Answered(_));
+    let mut ends: Vec<_> = (0..calls.len()).filter(has_succeeded).collect();
+    ends.sort_by_key(|index| calls[*index].ended);
+    let mut ends = ends.into_iter().peekable();
+    // The calls that have ended, except those that ended before another of them began.
+    let mut last: Vec<usize> = Vec::new();
+    for (index, call) in calls.iter().enumerate() {
+        while let Some(ended) = ends.next_if(|ended| calls[*ended].ended < Some(call.begun)) {
+            last.retain(|earlier| calls[*earlier].ended >= Some(calls[ended].begun));
+            last.push(ended);
+        }
+        for earlier in &last {
+            precedes(*earlier, index);
+        }
+    }
+}
+
 impl Dependencies {
     /// Returns the dependencies of real time between operations, which are in the order of their invocations.
     pub fn new(operations: &[Call]) -> Self {
         let mut dependencies = Self { after: vec![BTreeSet::new(); operations.len()] };
-        let is_known = |operation: &Call| matches!(operation.outcome, CallOutcome::Answered(_));
-        let mut ends: Vec<_> = operations.iter().enumerate().filter(|(_, one)| is_known(one)).collect();
-        ends.sort_by_key(|(_, operation)| operation.ended);
-        let mut ends = ends.into_iter().peekable();
-        // The operations that have ended, except those that ended before another of them began: their order follows
-        // through that one.
-        let mut last: Vec<usize> = Vec::new();
-        for (index, operation) in operations.iter().enumerate() {
-            while let Some((ended, before)) = ends.next_if(|(_, before)| before.ended < Some(operation.begun)) {
-                last.retain(|earlier| operations[*earlier].ended >= Some(before.begun));
-                last.push(ended);
-            }
-            for earlier in last.iter() {
-                dependencies.add(*earlier, Relation::RealTime, index);
-            }
-        }
+        real_time_order(&Vec::from_iter(operations), |earlier, later| {
+            dependencies.add(earlier, Relation::RealTime, later);
+        });
         dependencies
     }
 

@@ -6,13 +6,14 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Dice, listed};
 use splitbrain_core::trace::Problem;
 
-use crate::history::Call;
-use crate::workload::{Figure, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
+use crate::history::{Call, kind_of_body};
+use crate::workload::key_pool::KeyPool;
+use crate::workload::{Figure, Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const KAFKA: WorkloadKind = WorkloadKind {
     name: "kafka",
     summary: "clients append to logs and read them in order, without gaps",
-    make: |options| Box::new(Logs::new(options)),
+    make: |options| Box::new(Logs { keys: KeyPool::new(options), readers: BTreeMap::new() }),
 };
 
 /// How many logs a client reads at a time, at most.
@@ -21,12 +22,7 @@ const READ_AT_ONCE: usize = 4;
 const LAST_ROUNDS: u32 = 1_000;
 
 struct Logs {
-    first_key: u64,
-    /// The logs in use, each with how many messages it was sent.
-    keys: Vec<(u64, u64)>,
-    next_key: u64,
-    /// After how many messages another log takes the place of one.
-    messages_to_a_key: u64,
+    keys: KeyPool,
     readers: BTreeMap<usize, Reader>,
 }
 
@@ -41,20 +37,6 @@ struct Reader {
     has_more: bool,
 }
 
-impl Logs {
-    fn new(options: &WorkloadOptions) -> Self {
-        let (first_key, messages_to_a_key) = (options.first_number, options.writes_to_a_key);
-        let next_key = first_key + options.keys;
-        let keys = (first_key..next_key).map(|key| (key, 0)).collect();
-        Self { first_key, keys, next_key, messages_to_a_key, readers: BTreeMap::new() }
-    }
-
-    /// Returns all logs that were ever in use.
-    fn all_keys(&self) -> impl Iterator<Item = String> {
-        (self.first_key..self.next_key).map(|key| key.to_string())
-    }
-}
-
 impl Workload for Logs {
     fn used_options(&self) -> &'static [&'static str] {
         &["keys", "writes"]
@@ -67,21 +49,14 @@ impl Workload for Logs {
         }
         // Now and then a client turns to other logs, and begins at their committed offsets.
         if reader.next.is_empty() || rng.below(16) == 0 {
-            let keys: BTreeSet<_> =
-                (0..READ_AT_ONCE).map(|_| self.keys[rng.index(self.keys.len())].0.to_string()).collect();
+            let keys: BTreeSet<_> = (0..READ_AT_ONCE).map(|_| rng.one_of(&self.keys.active).0.to_string()).collect();
             return json!({"type": "list_committed_offsets", "keys": keys});
         }
         if rng.below(2) == 0 {
             return json!({"type": "poll", "offsets": reader.next});
         }
-        let place = rng.index(self.keys.len());
-        let (key, messages) = self.keys[place];
-        self.keys[place].1 += 1;
-        if messages + 1 == self.messages_to_a_key {
-            self.keys[place] = (self.next_key, 0);
-            self.next_key += 1;
-        }
-        json!({"type": "send", "key": key.to_string(), "msg": messages + 1})
+        let (key, message) = self.keys.write(rng.index(self.keys.active.len()));
+        json!({"type": "send", "key": key.to_string(), "msg": message})
     }
 
     fn note_answer(&mut self, client: usize, request: &Json, answer: &Json) {
@@ -107,7 +82,7 @@ impl Workload for Logs {
 
     /// Lets every client read all logs once more, from their beginnings on, until a poll is answered without messages.
     fn last(&mut self, client: usize, round: u32) -> Option<Json> {
-        let all: BTreeMap<_, _> = self.all_keys().map(|key| (key, 0)).collect();
+        let all: BTreeMap<_, _> = self.keys.all.clone().map(|key| (key.to_string(), 0)).collect();
         let reader = self.readers.entry(client).or_default();
         if round == 0 {
             (reader.next, reader.has_more) = (all, true);
@@ -121,28 +96,25 @@ impl Workload for Logs {
         true
     }
 
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        match request["type"].as_str() {
-            Some("send") => &["offset"],
-            Some("poll") => &["msgs"],
-            Some("list_committed_offsets") => &["offsets"],
-            _ => &[],
+    fn result_field(&self, request: &Json) -> Option<&'static str> {
+        match kind_of_body(request) {
+            "send" => Some("offset"),
+            "poll" => Some("msgs"),
+            "list_committed_offsets" => Some("offsets"),
+            _ => None,
         }
     }
 
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        match request["type"].as_str() {
-            Some("send") => expect_field(answer, "offset", Json::is_u64, "a non-negative integer"),
-            Some("poll") => {
-                let is_message = |pair: &Json| pair.as_array().is_some_and(|pair| pair.len() == 2 && pair[0].is_u64());
-                // Go writes an empty list as null, and Maelstrom takes it.
-                let is_log = |log: &Json| log.is_null() || log.as_array().is_some_and(|log| log.iter().all(is_message));
-                let holds = |logs: &Json| logs.as_object().is_some_and(|logs| logs.values().all(is_log));
-                expect_field(answer, "msgs", holds, "an object that maps keys to lists of [offset, message] pairs")
+    fn check_form(&self, request: &Json, result: &Json) -> Result<(), &'static str> {
+        let is_message = |pair: &Json| pair.as_array().is_some_and(|pair| pair.len() == 2 && pair[0].is_u64());
+        // Go writes an empty list as null, and Maelstrom takes it.
+        let is_log = |log: &Json| log.is_null() || log.as_array().is_some_and(|log| log.iter().all(is_message));
+        match kind_of_body(request) {
+            "send" if !result.is_u64() => Err("a non-negative integer"),
+            "poll" if !result.as_object().is_some_and(|logs| logs.values().all(is_log)) => {
+                Err("an object that maps keys to lists of [offset, message] pairs")
             }
-            Some("list_committed_offsets") => {
-                expect_field(answer, "offsets", Json::is_object, "an object that maps keys to offsets")
-            }
+            "list_committed_offsets" if !result.is_object() => Err("an object that maps keys to offsets"),
             _ => Ok(()),
         }
     }

@@ -12,6 +12,7 @@ mod echo;
 mod elements;
 mod isolation;
 mod kafka;
+mod key_pool;
 mod register;
 mod saved;
 mod services;
@@ -37,7 +38,7 @@ pub use services::Service;
 pub use topology::Topology;
 
 /// The options of a workload, from a script or a command line.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct WorkloadOptions {
     /// The servers.
     pub servers: Vec<NodeName>,
@@ -69,13 +70,9 @@ pub fn number_above<'r>(requests: impl IntoIterator<Item = &'r Json>) -> u64 {
         Json::Number(number) => number.as_u64().map_or(0, above),
         Json::String(text) => text.parse().map_or(0, above),
         Json::Array(values) => number_above(values),
-        Json::Object(fields) => fields
-            .keys()
-            .filter_map(|key| key.parse().ok())
-            .map(above)
-            .max()
-            .max(Some(number_above(fields.values())))
-            .unwrap_or(0),
+        Json::Object(fields) => {
+            fields.keys().map(|key| key.parse().map_or(0, above)).fold(number_above(fields.values()), u64::max)
+        }
         Json::Null | Json::Bool(_) => 0,
     };
     requests.into_iter().map(above_in).max().unwrap_or(0)
@@ -155,15 +152,19 @@ pub trait Workload {
         false
     }
 
-    /// Returns the fields that the answer to a request may have, besides those that every answer has. Maelstrom refuses
-    /// any other.
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str];
+    /// Returns the field that the response to a request must have, besides those that every response has. Maelstrom
+    /// refuses any other. By default only a `read` has one.
+    fn result_field(&self, request: &Json) -> Option<&'static str> {
+        (kind_of_body(request) == "read").then_some("value")
+    }
 
-    /// Checks that a body has what the answer to a request needs. `check` judges whether the answer is right.
+    /// Checks that the value of that field has the right form. `check` decides whether it is correct.
     ///
     /// # Errors
-    /// The body lacks something: the error says what.
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String>;
+    /// It has another form: the error describes the right one.
+    fn check_form(&self, _request: &Json, _result: &Json) -> Result<(), &'static str> {
+        Ok(())
+    }
 
     /// Returns whether the checks may ignore the request if it got no answer, as with a read. Such a request counts as
     /// failed in the figures, as in Maelstrom.
@@ -257,23 +258,20 @@ fn check_validity(workload: &dyn Workload, request: &Json, answer: &Json) -> Res
         let code = error_code(answer);
         return code.map(drop).ok_or_else(|| format!("an error must have an integer `code`, but got {answer}"));
     }
-    check_form(workload, request, answer)?;
-    workload.check_answer(request, answer).map_err(|reason| format!("{reason}; the response was {answer}"))
-}
-
-/// Checks that an answer has the type that belongs to its request, and no unknown field, which Maelstrom would refuse.
-fn check_form(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), String> {
     let kind = kind_of_body(request);
     if kind_of_body(answer).strip_suffix("_ok") != Some(kind) {
         return Err(format!("expected a response of type `{kind}_ok`, but got {answer}"));
     }
-    let known = ["type", "msg_id", "in_reply_to"];
-    let fields = answer.as_object().into_iter().flat_map(|fields| fields.keys());
-    let allowed = workload.answer_fields(request);
-    match fields.map(String::as_str).find(|name| !known.contains(name) && !allowed.contains(name)) {
-        Some(other) => Err(format!("Maelstrom does not allow the field `{other}`; the response was {answer}")),
-        None => Ok(()),
+    let invalid = |reason: String| format!("{reason}; the response was {answer}");
+    let field = workload.result_field(request);
+    let is_allowed = |name: &str| ["type", "msg_id", "in_reply_to"].contains(&name) || field == Some(name);
+    if let Some((other, _)) = answer.as_object().into_iter().flatten().find(|(name, _)| !is_allowed(name)) {
+        return Err(invalid(format!("Maelstrom does not allow the field `{other}`")));
     }
+    let Some(field) = field else { return Ok(()) };
+    let result = answer.get(field).ok_or_else(|| invalid(format!("the field `{field}` is missing")))?;
+    let wrong_form = |form| invalid(format!("the field `{field}` must be {form}, but is {result}"));
+    workload.check_form(request, result).map_err(wrong_form)
 }
 
 /// The problem of a workload whose final reads all got no answer.
@@ -430,22 +428,8 @@ pub fn has_only_failed_reads(operations: &[Call]) -> bool {
             None => ["read", "cas", "poll"].contains(&call.kind()),
         },
     };
-    let has_failed = |call: &Call| match call.outcome {
-        CallOutcome::Answered(_) | CallOutcome::Refused(ErrorCode::KEY_DOES_NOT_EXIST) => false,
-        CallOutcome::Refused(_) => !call.is_mismatch(),
-        CallOutcome::Unknown => true,
-    };
     let mut reads = operations.iter().filter(is_read).peekable();
-    reads.peek().is_some() && reads.all(has_failed)
-}
-
-/// Checks that an answer has a field, and that its value `holds`. An error describes the right value as `what`.
-fn expect_field(answer: &Json, field: &str, holds: impl Fn(&Json) -> bool, what: &str) -> Result<(), String> {
-    match answer.get(field) {
-        None => Err(format!("the field `{field}` is missing")),
-        Some(value) if holds(value) => Ok(()),
-        Some(value) => Err(format!("the field `{field}` must be {what}, but is {value}")),
-    }
+    reads.peek().is_some() && !reads.any(Call::shows_state)
 }
 
 /// The result of checking a workload.
@@ -547,23 +531,17 @@ impl std::fmt::Display for Figure {
 /// other.
 #[must_use]
 pub fn common_figures(workload: &dyn Workload, operations: &[Call], server_messages: u64) -> Vec<(String, Figure)> {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let counted = || operations.iter().filter(|operation| !operation.is_last || workload.measures_the_end());
-    for operation in counted() {
-        let outcome = match operation.outcome {
-            CallOutcome::Answered(_) => "ok",
-            CallOutcome::Refused(_) => "fail",
-            CallOutcome::Unknown if workload.changes_nothing(operation.body()) => "fail",
-            CallOutcome::Unknown => "info",
-        };
-        *counts.entry(outcome).or_default() += 1;
+    let outcome = |call: &Call| match call.outcome {
+        CallOutcome::Unknown if workload.changes_nothing(call.body()) => "fail",
+        _ => call.outcome.name(),
+    };
+    let count = |name| counted().filter(|call| outcome(call) == name).count();
+    let (all, ok) = (counted().count(), count("ok"));
+    let counts = [("ops", all), ("ok", ok), ("fail", count("fail")), ("info", count("info"))];
+    let mut figures = Vec::from(counts.map(|(name, count)| (name.to_owned(), Figure::count(count))));
+    for (name, part) in [("availability", ok as u64), ("msgs-per-op", server_messages)] {
+        figures.extend(Figure::ratio(part, all as u64).map(|figure| (name.to_owned(), figure)));
     }
-    let count = |outcome| counts.get(outcome).copied().unwrap_or(0);
-    let mut figures = vec![("ops".to_owned(), Figure::count(counted().count()))];
-    figures.extend(["ok", "fail", "info"].map(|outcome| (outcome.to_owned(), Figure::count(count(outcome)))));
-    let all = counted().count() as u64;
-    let availability = Figure::ratio(count("ok") as u64, all).map(|figure| ("availability".to_owned(), figure));
-    let messages = Figure::ratio(server_messages, all).map(|figure| ("msgs-per-op".to_owned(), figure));
-    figures.extend(availability.into_iter().chain(messages));
     figures
 }

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Dice;
 use splitbrain_core::trace::Problem;
-use splitbrain_core::wire::ErrorCode;
 
 use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
-use crate::history::{Call, CallOutcome, kind_of_body};
-use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
+use crate::history::{Call, CallOutcome};
+use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
 
 pub(super) const LIN_KV: WorkloadKind = WorkloadKind {
     name: "lin-kv",
@@ -51,14 +50,6 @@ impl Workload for Registers {
         (u64::from(round) < keys).then(|| json!({"type": "read", "key": self.first_key + u64::from(round)}))
     }
 
-    fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        answer_fields(request)
-    }
-
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        check_answer(request, answer)
-    }
-
     fn note_others(&mut self, others: &[Call]) {
         let is_alike = |call: &Call| call.kind() == "cas" || call.kind() == "write" && !call.body()["value"].is_null();
         self.others = OtherRequests::of(others, self.first_key, is_alike);
@@ -77,14 +68,14 @@ impl Workload for Registers {
             // Without a limit of time the verdict does not depend on the speed of the machine.
             let budget = Budget { bytes: SEARCH_BYTES, is_over: &|| false };
             match explanation(&registers, ModelName::Register, &budget) {
-                Explanation::Order(_) => {}
-                Explanation::NoneFor(_) | Explanation::NoneUpTo(_) if self.others.keys.contains(&key) => {
+                Explanation::Order => {}
+                Explanation::NoneFor(_) | Explanation::NoneAtAll if self.others.keys.contains(&key) => {
                     report.unknown.push(format!("key {key} cannot be checked: clients outside the workload used it"));
                 }
                 Explanation::TooLarge => {
                     report.unknown.push(format!("key {key}: too many concurrent operations to check linearizability"));
                 }
-                Explanation::NoneUpTo(_) => {
+                Explanation::NoneAtAll => {
                     let text = format!("key {key} is not linearizable: no order of operations explains all results");
                     report.problems.push(Problem::from(text).identified_as(format!("key {key} is not linearizable")));
                 }
@@ -102,20 +93,6 @@ impl Workload for Registers {
             }
         }
         report
-    }
-}
-
-/// Returns the fields that the answer to a request about a key may have.
-pub(super) fn answer_fields(request: &Json) -> &'static [&'static str] {
-    if kind_of_body(request) == "read" { &["value"] } else { &[] }
-}
-
-/// Checks that the answer to a read has a value.
-pub(super) fn check_answer(request: &Json, answer: &Json) -> Result<(), String> {
-    if kind_of_body(request) == "read" {
-        expect_field(answer, "value", |_| true, "the value of the key")
-    } else {
-        Ok(())
     }
 }
 
@@ -142,11 +119,7 @@ fn explain(key: u64, operations: &[&Call], broken: &Call) -> (String, Option<Str
         format!("\n  {} s to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked())
     };
     // A refusal that says nothing about the key explains nothing.
-    let tells = |call: &Call| match call.outcome {
-        CallOutcome::Refused(ErrorCode::KEY_DOES_NOT_EXIST) => true,
-        CallOutcome::Refused(_) => call.is_mismatch(),
-        CallOutcome::Answered(_) | CallOutcome::Unknown => true,
-    };
+    let tells = |call: &Call| call.shows_state() || call.outcome == CallOutcome::Unknown;
     let before: Vec<_> = operations.iter().filter(|one| one.begun <= broken.begun && tells(one)).copied().collect();
     let shown: String = before[before.len().saturating_sub(SHOWN)..].iter().map(|call| line(call)).collect();
     let claim = format!("key {key} is not linearizable: no order of operations explains the last result");

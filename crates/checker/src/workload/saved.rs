@@ -12,7 +12,7 @@ use crate::history::{
     with_plain_literals,
 };
 use crate::workload::{
-    ConsistencyModel, NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, Term, Topology, WORKLOADS, Workload, WorkloadKind,
+    ConsistencyModel, NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, Term, WORKLOADS, Workload, WorkloadKind,
     WorkloadOptions, WriteEvidence, check_validity, has_only_failed_reads, what_never_succeeded,
 };
 
@@ -124,17 +124,9 @@ impl SavedWorkload {
     /// what was checked, and further lines what is wrong.
     #[must_use]
     pub fn judge(&mut self, consistency: Option<ConsistencyModel>) -> (Verdict, String) {
-        let options = WorkloadOptions {
-            servers: Vec::new(),
-            topology: Topology::default(),
-            consistency: consistency.or(self.consistency).unwrap_or_default(),
-            keys: 0,
-            has_cas: true,
-            transaction_length: 1,
-            writes_to_a_key: 1,
-            first_number: 0,
-            initial: self.initial.clone(),
-        };
+        let consistency = consistency.or(self.consistency).unwrap_or_default();
+        // The other options only shape new requests.
+        let options = WorkloadOptions { consistency, initial: self.initial.clone(), ..WorkloadOptions::default() };
         let Self { kind, operations, others, .. } = &*self;
         let answered = operations.iter().filter(|operation| operation.answer().is_some()).count();
         let exercised = format!("{} of {}", counted(operations.len() as u64, "request"), kind.name);

@@ -17,10 +17,11 @@ use splitbrain_core::base::Dice;
 
 use crate::history::Call;
 use crate::workload::isolation::{ConsistencyModel, Cycle, Dependencies, IsolationLevel, Relation};
+use crate::workload::key_pool::KeyPool;
 use crate::workload::transactions::exhibits::NO_ORDER;
 use crate::workload::transactions::observations::Observations;
-use crate::workload::transactions::version_order::{Case, Search, find_order};
-use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
+use crate::workload::transactions::version_order::{Case, NoOrder, find_order};
+use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
 
 pub(super) const LIST_APPEND: WorkloadKind = WorkloadKind {
     name: "txn-list-append",
@@ -66,11 +67,7 @@ struct Transactions {
     /// What each key holds before the first transaction; `null` for nothing.
     initial: Json,
     longest: u64,
-    writes_to_a_key: u64,
-    /// The keys in use, each with how many writes it has had.
-    keys: Vec<(u64, u64)>,
-    first_key: u64,
-    next_key: u64,
+    keys: KeyPool,
     /// The requests of other clients for these keys.
     others: OtherRequests,
 }
@@ -80,28 +77,9 @@ const KEYS_READ_AT_ONCE: u64 = 16;
 
 impl Transactions {
     fn new(options: &WorkloadOptions, values: Values) -> Self {
-        let WorkloadOptions { consistency, transaction_length, writes_to_a_key, first_number, .. } = *options;
-        let next_key = first_number + options.keys;
-        let keys = (first_number..next_key).map(|key| (key, 0)).collect();
+        let WorkloadOptions { consistency, transaction_length: longest, .. } = *options;
         let initial = options.initial.clone();
-        Self {
-            values,
-            consistency,
-            initial,
-            longest: transaction_length,
-            writes_to_a_key,
-            first_key: first_number,
-            next_key,
-            keys,
-            others: OtherRequests::default(),
-        }
-    }
-
-    fn write(&self) -> &'static str {
-        match self.values {
-            Values::Lists => "append",
-            Values::Registers => "w",
-        }
+        Self { values, consistency, initial, longest, keys: KeyPool::new(options), others: OtherRequests::default() }
     }
 }
 
@@ -113,35 +91,29 @@ impl Workload for Transactions {
     fn next(&mut self, _client: usize, rng: &mut Dice) -> Json {
         let length = 1 + rng.below(self.longest);
         let steps = (0..length).map(|_| {
-            let place = rng.index(self.keys.len());
+            let index = rng.index(self.keys.active.len());
             if rng.below(2) == 0 {
-                return json!(["r", self.keys[place].0, null]);
+                return json!(["r", self.keys.active[index].0, null]);
             }
-            let (key, writes) = &mut self.keys[place];
             // The number of the write is the value, so each value of a key is written once.
-            *writes += 1;
-            let step = (*key, *writes);
-            if *writes == self.writes_to_a_key {
-                self.keys[place] = (self.next_key, 0);
-                self.next_key += 1;
-            }
-            json!([self.write(), step.0, step.1])
+            let (key, value) = self.keys.write(index);
+            json!([if self.values == Values::Lists { "append" } else { "w" }, key, value])
         });
         json!({"type": "txn", "txn": steps.collect::<Vec<_>>()})
     }
 
     fn last(&mut self, _client: usize, round: u32) -> Option<Json> {
-        let first = self.first_key + u64::from(round) * KEYS_READ_AT_ONCE;
-        let keys = first..self.next_key.min(first + KEYS_READ_AT_ONCE);
+        let first = self.keys.all.start + u64::from(round) * KEYS_READ_AT_ONCE;
+        let keys = first..self.keys.all.end.min(first + KEYS_READ_AT_ONCE);
         (!keys.is_empty())
             .then(|| json!({"type": "txn", "txn": keys.map(|key| json!(["r", key, null])).collect::<Vec<_>>()}))
     }
 
-    fn answer_fields(&self, _request: &Json) -> &'static [&'static str] {
-        &["txn"]
+    fn result_field(&self, _request: &Json) -> Option<&'static str> {
+        Some("txn")
     }
 
-    fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
+    fn check_form(&self, request: &Json, result: &Json) -> Result<(), &'static str> {
         let asked = request["txn"].as_array().expect("a list of ours");
         // An answer repeats the steps of the request, and fills in what was read.
         let is_answer = |(asked, done): (&Json, &Json)| {
@@ -150,10 +122,10 @@ impl Workload for Transactions {
             let fits = if self.values == Values::Lists { value.is_array() || value.is_null() } else { true };
             asked[0] == done[0] && asked[1] == done[1] && if is_read { fits } else { *value == asked[2] }
         };
-        let is_whole = |done: &Json| {
-            done.as_array().is_some_and(|done| done.len() == asked.len() && asked.iter().zip(done).all(is_answer))
-        };
-        expect_field(answer, "txn", is_whole, "the request's operations, with the values read filled in")
+        match result.as_array() {
+            Some(done) if done.len() == asked.len() && asked.iter().zip(done).all(is_answer) => Ok(()),
+            _ => Err("the request's operations, with the values read filled in"),
+        }
     }
 
     fn changes_nothing(&self, _request: &Json) -> bool {
@@ -161,7 +133,7 @@ impl Workload for Transactions {
     }
 
     fn note_others(&mut self, others: &[Call]) {
-        self.others = OtherRequests::of(others, self.first_key, |call| call.kind() == "txn");
+        self.others = OtherRequests::of(others, self.keys.all.start, |call| call.kind() == "txn");
     }
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {
@@ -215,11 +187,11 @@ impl Transactions {
             return report;
         }
         match find_order(&dependencies, level, &open) {
-            Search::Found => {}
-            Search::TooLong => report
+            Ok(()) => {}
+            Err(NoOrder::TooLong) => report
                 .unknown
                 .push("there are too many possible version orders to check whether one explains all reads".to_owned()),
-            Search::Contradiction(conflict) => {
+            Err(NoOrder::Contradiction(conflict)) => {
                 let key = observations.key(conflict.key);
                 let mut text = format!("{NO_ORDER}: two writes to key {key} cause a cycle in either order");
                 for Case { first, cycle, .. } in conflict.cases.iter() {

@@ -7,7 +7,7 @@ use splitbrain_core::base::Dice;
 use splitbrain_core::trace::Problem;
 
 use crate::history::Call;
-use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
+use crate::workload::{Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const UNIQUE_IDS: WorkloadKind = WorkloadKind {
     name: "unique-ids",
@@ -30,12 +30,8 @@ impl Workload for UniqueIds {
         (round == 0).then(|| json!({"type": "generate"}))
     }
 
-    fn answer_fields(&self, _request: &Json) -> &'static [&'static str] {
-        &["id"]
-    }
-
-    fn check_answer(&self, _request: &Json, answer: &Json) -> Result<(), String> {
-        expect_field(answer, "id", |_| true, "an id")
+    fn result_field(&self, _request: &Json) -> Option<&'static str> {
+        Some("id")
     }
 
     fn note_others(&mut self, others: &[Call]) {

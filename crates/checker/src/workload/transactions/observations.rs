@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 use splitbrain_core::trace::Problem;
 
-use crate::history::{Call, CallOutcome, Moment};
+use crate::history::{Call, CallOutcome};
 use crate::workload::Term;
-use crate::workload::isolation::{Dependencies, IsolationLevel, Relation};
+use crate::workload::isolation::{Dependencies, IsolationLevel, Relation, real_time_order};
 use crate::workload::transactions::Values;
 use crate::workload::transactions::version_order::{OpenKey, Writer};
 
@@ -23,10 +23,7 @@ pub(super) struct Observations<'o> {
 struct Transaction<'o> {
     steps: Vec<Step>,
     fate: Fate,
-    /// The event of the trace in which the transaction began.
-    event: u64,
-    begun: Moment,
-    ended: Option<Moment>,
+    call: &'o Call,
     text: &'o Json,
 }
 
@@ -128,14 +125,7 @@ impl<'o> Observations<'o> {
                 });
                 Step { is_read, key: *key, values: values.collect() }
             });
-            let transaction = Transaction {
-                event: operation.event,
-                steps: steps.collect(),
-                fate,
-                begun: operation.begun,
-                ended: operation.ended,
-                text: txn,
-            };
+            let transaction = Transaction { steps: steps.collect(), fate, call: operation, text: txn };
             observations.note_writes(&transaction);
             observations.transactions.push(transaction);
         }
@@ -229,11 +219,11 @@ impl<'o> Observations<'o> {
     /// that nobody wrote, of those of aborted transactions (G1a), of intermediate values (G1b), of what the transaction
     /// writes only later (G1c), and reads that contradict the transaction's own steps.
     fn check_reads(&self, reader: usize, reads: &mut Vec<ForeignRead>, problems: &mut Vec<Problem>) {
-        let Transaction { steps, text, event, .. } = &self.transactions[reader];
+        let Transaction { steps, text, call, .. } = &self.transactions[reader];
         let mut told = BTreeSet::new();
         let mut tell = |problem: String, frozen: &str| {
             if told.insert(problem.clone()) {
-                problems.push(Problem::of([*event], problem).identified_as(frozen));
+                problems.push(Problem::of([call.event], problem).identified_as(frozen));
             }
         };
         let mut known: BTreeMap<usize, KnownValue> = BTreeMap::new();
@@ -305,7 +295,7 @@ impl<'o> Observations<'o> {
                 let (Some(failed), Some(next)) = (self.writer(pair[0]), self.writer(pair[1])) else { continue };
                 let is_aborted = |index: usize| self.transactions[index].fate == Fate::Aborted;
                 if is_aborted(failed) && !is_aborted(next) && told.insert((read.key, failed)) {
-                    let events = [failed, next].map(|index| self.transactions[index].event);
+                    let events = [failed, next].map(|index| self.transactions[index].call.event);
                     let (failed, next, key) = (self.text(failed), self.text(next), &self.keys[read.key]);
                     let text = format!("dirty update of key {key}: {next} builds on {failed}, which aborted");
                     let frozen = format!("dirty update of key {key}");
@@ -332,7 +322,7 @@ impl<'o> Observations<'o> {
             let text = format!("lost update of key {key}: {one} and {other} both read the same version and then write");
             let frozen = format!("lost update of key {key}");
             problems.push(
-                Problem::of(updates[..2].iter().map(|index| self.transactions[*index].event), text)
+                Problem::of(updates[..2].iter().map(|index| self.transactions[*index].call.event), text)
                     .identified_as(frozen),
             );
         }
@@ -379,7 +369,8 @@ impl<'o> Observations<'o> {
                 let is_longest = |other: &&ForeignRead| other.key == read.key && other.values == longest[read.key];
                 let readers = reads.iter().find(is_longest).into_iter().chain([read]);
                 problems.push(
-                    Problem::of(readers.map(|read| self.transactions[read.reader].event), text).identified_as(frozen),
+                    Problem::of(readers.map(|read| self.transactions[read.reader].call.event), text)
+                        .identified_as(frozen),
                 );
             }
         }
@@ -413,7 +404,7 @@ impl<'o> Observations<'o> {
                          without {before} before it"
                     );
                     let frozen = "internal";
-                    problems.push(Problem::of([transaction.event], text).identified_as(frozen));
+                    problems.push(Problem::of([transaction.call.event], text).identified_as(frozen));
                 }
             }
         }
@@ -450,9 +441,14 @@ impl<'o> Observations<'o> {
                 writers[key].push((writer, last));
             }
         }
+        // Only strict serializability promises that versions are in the order of transactions that do not overlap.
         if self.level == IsolationLevel::StrictSerializable {
-            let in_time = writers.iter().enumerate().flat_map(|(key, writers)| self.order_in_real_time(key, writers));
-            successions.extend(in_time);
+            for (key, writers) in writers.iter().enumerate() {
+                let calls: Vec<_> = writers.iter().map(|(writer, _)| self.transactions[*writer].call).collect();
+                real_time_order(&calls, |earlier, later| {
+                    successions.push((key, Some(writers[earlier].1), writers[later].1));
+                });
+            }
         }
         let open = writers.into_iter().enumerate().map(|(key, writers)| {
             let writers = writers.into_iter().map(|(transaction, last)| {
@@ -462,29 +458,5 @@ impl<'o> Observations<'o> {
             OpenKey { key, writers: writers.collect() }
         });
         (successions, open.collect())
-    }
-
-    /// Returns which version of a register follows on which by real time. Only strict serializability promises that
-    /// versions are in the order of transactions that do not overlap. The writers come with the last value that each one
-    /// wrote.
-    fn order_in_real_time(&self, key: usize, writers: &[(usize, usize)]) -> Vec<Succession> {
-        let answered = writers.iter().filter(|(writer, _)| self.transactions[*writer].fate == Fate::Committed);
-        let mut ends: Vec<_> = answered.collect();
-        ends.sort_by_key(|(writer, _)| self.transactions[*writer].ended);
-        let mut ends = ends.into_iter().peekable();
-        // The writers that have ended, except those that ended before another of them began: their order follows through
-        // that one.
-        let mut last: Vec<(usize, usize)> = Vec::new();
-        let mut successions = Vec::new();
-        for (writer, value) in writers {
-            let begun = self.transactions[*writer].begun;
-            while let Some(ended) = ends.next_if(|(ended, _)| self.transactions[*ended].ended < Some(begun)) {
-                let after = self.transactions[ended.0].begun;
-                last.retain(|(earlier, _)| self.transactions[*earlier].ended >= Some(after));
-                last.push(*ended);
-            }
-            successions.extend(last.iter().map(|(_, earlier)| (key, Some(*earlier), *value)));
-        }
-        successions
     }
 }

@@ -25,9 +25,8 @@ pub(super) struct Writer {
     pub readers: Vec<usize>,
 }
 
-/// The result of the search.
-pub(super) enum Search {
-    Found,
+/// Why the search ends without an order.
+pub(super) enum NoOrder {
     /// The search took more steps than [`MAX_STEPS`].
     TooLong,
     Contradiction(Conflict),
@@ -73,31 +72,12 @@ const MAX_STEPS: u64 = 1_000_000_000;
 const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 };
 
 /// Looks for an order of the versions that the isolation level allows. The dependencies have no cycle that it forbids.
-pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, keys: &[OpenKey]) -> Search {
+pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, keys: &[OpenKey]) -> Result<(), NoOrder> {
     // Without read-write dependencies the versions can follow any order of the transactions.
     if !level.forbids_lost_updates() {
-        return Search::Found;
+        return Ok(());
     }
-    let mut decisions = Decisions {
-        graph: Graph::new(dependencies, level),
-        keys,
-        pairs: Vec::new(),
-        numbers: BTreeMap::new(),
-        refuted_by: BTreeMap::new(),
-        made: 0,
-    };
-    match decisions.make_all() {
-        Ok(()) => Search::Found,
-        Err(Dead::TooLong) => Search::TooLong,
-        Err(Dead::Contradiction(pair)) => Search::Contradiction(decisions.conflict(pair)),
-    }
-}
-
-/// Why the search ends without an order.
-enum Dead {
-    TooLong,
-    /// No order of the writers of this pair is possible.
-    Contradiction(usize),
+    Decisions { graph: Graph::new(dependencies, level), keys, ..Decisions::default() }.make_all()
 }
 
 /// Two writers of a key, of which the search decides which one comes first.
@@ -120,6 +100,7 @@ struct Refutation {
     conflict: Option<Conflict>,
 }
 
+#[derive(Default)]
 struct Decisions<'k> {
     graph: Graph,
     keys: &'k [OpenKey],
@@ -134,7 +115,7 @@ struct Decisions<'k> {
 
 impl Decisions<'_> {
     /// Decides pairs until the versions of all keys can follow the order of the transactions.
-    fn make_all(&mut self) -> Result<(), Dead> {
+    fn make_all(&mut self) -> Result<(), NoOrder> {
         let keys = self.keys;
         // The keys for which the place of each transaction matters.
         let mut keys_of: Vec<Vec<usize>> = vec![Vec::new(); self.graph.places.len() / self.graph.nodes_each];
@@ -186,7 +167,7 @@ impl Decisions<'_> {
     }
 
     /// Decides which of two writers of a key comes first. Where neither can, an earlier decision is reversed instead.
-    fn decide(&mut self, key: usize, mut writers: [usize; 2]) -> Result<(), Dead> {
+    fn decide(&mut self, key: usize, mut writers: [usize; 2]) -> Result<(), NoOrder> {
         writers.sort_unstable();
         let pairs = &mut self.pairs;
         let mut index = *self.numbers.entry((key, writers)).or_insert_with(|| {
@@ -195,7 +176,7 @@ impl Decisions<'_> {
         });
         loop {
             if self.graph.steps > MAX_STEPS {
-                return Err(Dead::TooLong);
+                return Err(NoOrder::TooLong);
             }
             let pair = &self.pairs[index];
             let likely = usize::from(self.graph.place(pair.writers[0]) > self.graph.place(pair.writers[1]));
@@ -214,12 +195,12 @@ impl Decisions<'_> {
     }
 
     /// Takes back the last decision because of which no order of a pair is possible, and returns its pair.
-    fn reverse_reason(&mut self, index: usize) -> Result<usize, Dead> {
+    fn reverse_reason(&mut self, index: usize) -> Result<usize, NoOrder> {
         let refuted = self.pairs[index].refuted.iter().flatten();
         let mut because_of: BTreeSet<usize> = refuted.flat_map(|one| one.because_of.iter().copied()).collect();
         let last =
             because_of.iter().copied().max_by_key(|reason| self.pairs[*reason].decided.map(|(_, number)| number));
-        let last = last.ok_or(Dead::Contradiction(index))?;
+        let last = last.ok_or_else(|| NoOrder::Contradiction(self.conflict(index)))?;
         because_of.remove(&last);
         let conflict = Some(self.conflict(index).pruned(NESTED_CONFLICTS - 1));
         let (first, _) = self.pairs[last].decided.take().expect("a reason is a decision that holds");
@@ -293,6 +274,7 @@ struct Edge {
 /// Each transaction is a node. Snapshot isolation allows cycles with two read-write dependencies in a row. There each
 /// transaction has two nodes, and the second one is entered by other dependencies and left by read-write ones only: so
 /// just the forbidden cycles are cycles of the graph.
+#[derive(Default)]
 struct Graph {
     nodes_each: usize,
     /// The place of each node in the order.
@@ -317,9 +299,7 @@ impl Graph {
             places: vec![0; count],
             after: vec![Vec::new(); count],
             before: vec![Vec::new(); count],
-            of_pairs: BTreeMap::new(),
-            moved: Vec::new(),
-            steps: 0,
+            ..Self::default()
         };
         for (from, relation, to) in dependencies.all(level) {
             for (from, relation, to) in graph.edges(from, relation, to) {
