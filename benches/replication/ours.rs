@@ -15,9 +15,8 @@ use splitbrain_core::machine::{Input, Machine, Output, Outputs, Payload, Setup};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::Request;
 use splitbrain_core::wire::control::{Control, Inspect, Part, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::disk::DiskSpace;
 use splitbrain_core::wire::request::Write;
-use splitbrain_protocols::node::log::{Log, LogOwner, Medium, OpenMode};
+use splitbrain_protocols::node::log::{Log, LogOwner, Medium};
 use splitbrain_protocols::{multi_paxos, raft};
 
 use crate::measure::{Home, Operation, Replicas, Store};
@@ -213,8 +212,8 @@ impl Disk {
             Home::Files(folder) => {
                 let file = Rc::new(RefCell::new(open(&folder.join(node.to_string()))));
                 let owner = LogOwner::new("bench", "bench", node);
-                let opening = OpenMode { owner: &owner, room: DiskSpace::Space, place: node.to_string() };
-                let opened = Log::open(Box::new(Shared(Rc::clone(&file))), opening).expect("a new log");
+                let opened =
+                    Log::open(Box::new(Shared(Rc::clone(&file))), node.to_string(), &owner).expect("a new log");
                 Self::File { log: opened.log, file }
             }
         }

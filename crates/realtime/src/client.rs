@@ -91,20 +91,12 @@ pub fn run(
 }
 
 /// Runs a client until it is told to leave. Several clients can share this thread, within a
-/// [`LocalSet`](tokio::task::LocalSet) or a [`LocalRuntime`](tokio::runtime::LocalRuntime).
+/// [`LocalSet`](tokio::task::LocalSet) or a [`LocalRuntime`](tokio::runtime::LocalRuntime). `watcher` gets what the
+/// client notices about the servers.
 ///
 /// # Errors
 /// The client cannot start, or cannot continue.
 pub async fn run_here(
-    options: StandaloneOptions,
-    remarks: RemarkPrinter,
-    commands: mpsc::Receiver<ClientCommand>,
-) -> Result<Verdict, FatalError> {
-    Client::begin(options, remarks)?.run(commands).await
-}
-
-/// Runs a client as [`run_here`] does, and tells `watcher` what the client notices about the servers.
-pub async fn run_watched(
     options: StandaloneOptions,
     remarks: RemarkPrinter,
     watcher: ServerWatcher,

@@ -8,8 +8,8 @@
 //! inbox holds more than [`bounds::INBOX_BYTES`], nothing more is read.
 //!
 //! A network that drops all packets does not end a connection. The kernel repeats them at intervals of up to two
-//! minutes, even if the network works again. So a connection without any received data is [detected](Connection::look)
-//! and closed.
+//! minutes, even if the network works again. So a connection without any received data is
+//! [detected](Connection::take_activity) and closed.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -20,9 +20,8 @@ use bytes::{Buf as _, BytesMut};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::Notify;
-use tokio::task::spawn_local;
+use tokio::task::JoinSet;
 use tokio_util::io::InspectReader;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::bounds;
 use crate::frame::FrameReader;
@@ -99,7 +98,7 @@ impl Inbox {
 #[derive(Debug)]
 pub struct Connection {
     shared: Rc<Shared>,
-    _tasks: [AbortOnDropHandle<()>; 2],
+    _tasks: JoinSet<()>,
 }
 
 /// The state that a connection shares with its reader and its writer task.
@@ -125,7 +124,7 @@ struct Shared {
     /// Whether anything has arrived since the last check.
     has_received: Cell<bool>,
     /// The number of checks in a row without any received data. `None` until the other end has sent a keepalive.
-    silent_looks: Cell<Option<u32>>,
+    silent_checks: Cell<Option<u32>>,
 }
 
 /// The result of a check of a connection.
@@ -158,10 +157,12 @@ impl Connection {
             drained: Notify::new(),
             has_sent: Cell::new(false),
             has_received: Cell::new(false),
-            silent_looks: Cell::new(None),
+            silent_checks: Cell::new(None),
         });
-        let tasks = [spawn_local(Rc::clone(&shared).read(reading)), spawn_local(Rc::clone(&shared).write())];
-        Self { shared, _tasks: tasks.map(AbortOnDropHandle::new) }
+        let mut tasks = JoinSet::new();
+        tasks.spawn_local(Rc::clone(&shared).read(reading));
+        tasks.spawn_local(Rc::clone(&shared).write());
+        Self { shared, _tasks: tasks }
     }
 
     /// Sets which node is at the other end. The reader continues after this, with the frame limit for that kind of
@@ -179,8 +180,8 @@ impl Connection {
 
     /// Notes that the other end sends keepalives. From now on its silence means that the connection is broken.
     pub fn expect_signs(&self) {
-        if self.shared.silent_looks.get().is_none() {
-            self.shared.silent_looks.set(Some(0));
+        if self.shared.silent_checks.get().is_none() {
+            self.shared.silent_checks.set(Some(0));
         }
     }
 
@@ -188,12 +189,12 @@ impl Connection {
     /// stopped for a while, it reads what has arrived before the next check.
     #[must_use]
     pub fn take_activity(&self) -> ConnectionActivity {
-        let Shared { outbound, has_sent, has_received, silent_looks, .. } = &*self.shared;
+        let Shared { outbound, has_sent, has_received, silent_checks, .. } = &*self.shared;
         let has_received = has_received.replace(false);
-        silent_looks.set(silent_looks.get().map(|looks| if has_received { 0 } else { looks + 1 }));
+        silent_checks.set(silent_checks.get().map(|checks| if has_received { 0 } else { checks + 1 }));
         let has_sent = has_sent.replace(false) || !outbound.borrow().is_empty();
-        match silent_looks.get() {
-            Some(looks) if looks >= bounds::SILENT_CHECKS => ConnectionActivity::Silent,
+        match silent_checks.get() {
+            Some(checks) if checks >= bounds::SILENT_CHECKS => ConnectionActivity::Silent,
             Some(_) | None if has_sent => ConnectionActivity::Busy,
             Some(_) | None => ConnectionActivity::Idle,
         }

@@ -1,13 +1,9 @@
 //! Opens connections: listens for them, and connects to servers, with growing pauses between the attempts.
 
-use std::io;
-use std::net::SocketAddr;
 use std::rc::Rc;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
-use tokio::task::spawn_local;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::bounds;
 use crate::cluster::ServerAddress;
@@ -15,30 +11,8 @@ use crate::connection::{Inbox, InboxEvent};
 use crate::system::{self, RealClock};
 use splitbrain_core::base::{NodeName, Time};
 
-/// Keeps a server connected: connects to it again whenever the connection is lost, until this is dropped.
-#[derive(Debug)]
-pub struct Dialer {
-    lost: Rc<Notify>,
-    _task: AbortOnDropHandle<()>,
-}
-
-impl Dialer {
-    /// Starts to connect to a server.
-    #[must_use]
-    pub fn begin(server: NodeName, address: ServerAddress, inbox: Rc<Inbox>) -> Self {
-        let lost = Rc::new(Notify::new());
-        let task = spawn_local(dial(server, address, inbox, Rc::clone(&lost)));
-        Self { lost, _task: AbortOnDropHandle::new(task) }
-    }
-
-    /// Notes that the connection is lost, so that a new one is opened.
-    pub fn redial(&self) {
-        self.lost.notify_one();
-    }
-}
-
-/// Connects to a server again and again. Each connection goes to the inbox.
-async fn dial(server: NodeName, address: ServerAddress, inbox: Rc<Inbox>, lost: Rc<Notify>) {
+/// Connects to a server, and again whenever `lost` is notified. Each connection goes to the inbox.
+pub async fn dial(server: NodeName, address: ServerAddress, inbox: Rc<Inbox>, lost: Rc<Notify>) {
     let mut pause = bounds::FIRST_PAUSE;
     loop {
         match connect(server, &address).await {
@@ -78,22 +52,13 @@ fn is_own(stream: &TcpStream) -> bool {
     }
 }
 
-/// Accepts all connections to `address` until the returned handle is dropped. Also returns the address with the actual
-/// IP and port.
-///
-/// # Errors
-/// The kernel refuses: another process listens there, or the address does not belong to this machine.
-pub async fn listen(address: &ServerAddress, inbox: Rc<Inbox>) -> io::Result<(SocketAddr, AbortOnDropHandle<()>)> {
-    let listener = TcpListener::bind(&*system::look_up(address).await?).await?;
-    let place = listener.local_addr()?;
-    let accept = async move {
-        loop {
-            match listener.accept().await {
-                Ok((stream, _)) => inbox.put(InboxEvent::Accepted(stream)),
-                // The process has too many open files. Some connections will close soon.
-                Err(_) => system::pause(bounds::FIRST_PAUSE).await,
-            }
+/// Accepts all connections, and puts them into the inbox.
+pub async fn accept(listener: TcpListener, inbox: Rc<Inbox>) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => inbox.put(InboxEvent::Accepted(stream)),
+            // The process has too many open files. Some connections will close soon.
+            Err(_) => system::pause(bounds::FIRST_PAUSE).await,
         }
-    };
-    Ok((place, AbortOnDropHandle::new(spawn_local(accept))))
+    }
 }

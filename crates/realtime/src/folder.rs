@@ -12,11 +12,11 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
-use splitbrain_core::machine::Program;
-use splitbrain_core::wire::disk::{DiskSpace, FileName};
+use splitbrain_core::wire::disk::FileName;
 use splitbrain_protocols::Consistency;
-use splitbrain_protocols::node::Storage;
-use splitbrain_protocols::node::log::{FolderError, LockedFolder, LogError, OpenedLog, SyncedLogFile, sync_folder};
+use splitbrain_protocols::node::log::{
+    FolderError, LockedFolder, Log, LogError, LogOwner, OpenedLog, SyncedLogFile, sync_folder,
+};
 
 use crate::founding::{DiskNumber, DiskStanding, Founding, Quorum};
 use crate::members::{MemberMismatch, RecordedMembers};
@@ -123,13 +123,10 @@ impl FoundingFile {
     /// Reads the file of an earlier incarnation, and checks that it belongs to this server. `self` is what this server
     /// would write.
     fn check_owner(&self, bytes: &[u8], place: String) -> Result<Self, ServerFolderError> {
-        let found: Self = match serde_json::from_slice(bytes) {
-            Ok(found) => found,
-            Err(error) => return Err(ServerFolderError::Unreadable { place, why: error.to_string() }),
-        };
+        let unreadable = |why| ServerFolderError::Unreadable { place: place.clone(), why };
+        let found: Self = serde_json::from_slice(bytes).map_err(|error| unreadable(error.to_string()))?;
         if found.format != FORMAT {
-            let why = format!("found format version {}, expected {FORMAT}", found.format);
-            return Err(ServerFolderError::Unreadable { place, why });
+            return Err(unreadable(format!("found format version {}, expected {FORMAT}", found.format)));
         }
         let (owner, expected) = (found.owner_compared_with(self), self.owner_compared_with(&found));
         if owner != expected {
@@ -311,12 +308,12 @@ impl ServerFolder {
     ///
     /// # Errors
     /// The log is corrupt, belongs to another server, or cannot be read or written.
-    pub fn open_log(&self, program: &Program) -> Result<OpenedLog, ServerFolderError> {
+    pub fn open_log(&self) -> Result<OpenedLog, ServerFolderError> {
         let file = FileName::log();
         let medium = SyncedLogFile::open(Rc::clone(&self.folder), file.as_str())?;
         let place = self.folder.path().join(file.as_str()).display().to_string();
-        let storage = Storage { medium: Box::new(medium), cluster: self.file.cluster.clone(), place };
-        Ok(storage.open(program, self.file.node, DiskSpace::Space)?)
+        let owner = LogOwner::new(&self.file.protocol, &self.file.cluster, self.file.node);
+        Ok(Log::open(Box::new(medium), place, &owner)?)
     }
 
     /// Returns the number of the incarnation that starts now. `has_log` says whether the log has records of an earlier

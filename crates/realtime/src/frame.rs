@@ -243,13 +243,12 @@ pub fn read_introduction(bytes: &[u8]) -> Result<Handshake, HandshakeError> {
     // The number of the frame's kind and the version come first in every version. So another version is recognized even
     // if the rest of its introduction differs.
     let first: Result<(u32, ProtocolVersion), _> = postcard::from_bytes(bytes);
-    match first {
-        Ok((0, version)) => version.check()?,
-        Ok(_) | Err(_) => return Err(HandshakeError("the peer did not start with a handshake".to_owned())),
-    }
+    let missing = || HandshakeError("the peer did not start with a handshake".to_owned());
+    let Ok((0, version)) = first else { return Err(missing()) };
+    version.check()?;
     match read(bytes) {
         Ok(Frame::Introduction(introduction)) => Ok(*introduction),
-        Ok(_) => Err(HandshakeError("the peer did not start with a handshake".to_owned())),
+        Ok(_) => Err(missing()),
         Err(error) => Err(HandshakeError(format!("the peer sent an invalid handshake: {error}"))),
     }
 }

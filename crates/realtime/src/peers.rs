@@ -5,21 +5,23 @@
 //!
 //! A message leaves at once, or after a delay (`--delay`). If the link is cut, the message is lost.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
+use std::net::SocketAddr;
 use std::rc::Rc;
 
 use bytes::BytesMut;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
 
-use crate::bounds;
-use crate::cluster::ClusterAddresses;
+use crate::cluster::{ClusterAddresses, ServerAddress};
 use crate::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent};
-use crate::dialing::Dialer;
-use crate::frame::{self, AnswerFrame, ClientFrame, Frame};
+use crate::frame::{self, AnswerFrame, ClientFrame, Frame, PeerLink};
 use crate::handshake::{Handshake, HandshakeError};
 use crate::options::{RemarkPrinter, ShownMessages, StandaloneOptions};
 use crate::timer_queue::TimerQueue;
+use crate::{bounds, dialing, system};
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::machine::{Message, Payload};
 use splitbrain_core::trace::is_heartbeat;
@@ -40,7 +42,10 @@ pub struct Peers {
     opened: u64,
     /// The connections of the nodes that have introduced themselves.
     admitted: BTreeMap<NodeName, ConnectionId>,
-    dialers: BTreeMap<NodeName, Dialer>,
+    /// Tells the task that dials each server that its connection is lost.
+    dialers: BTreeMap<NodeName, Rc<Notify>>,
+    /// The tasks that dial and listen. They end when this is dropped.
+    tasks: JoinSet<()>,
     /// The nodes to which the link is cut, at this end or at the other one.
     cuts: BTreeSet<NodeName>,
     /// Frames that wait for `--delay`, and the size of all of them.
@@ -60,7 +65,7 @@ pub struct Peers {
     told_refusals: BTreeSet<String>,
     shown_messages: ShownMessages,
     /// The message that was printed last, so that a broadcast is printed in full only once.
-    last_shown: RefCell<String>,
+    last_shown: String,
     remarks: RemarkPrinter,
 }
 
@@ -103,6 +108,7 @@ impl Peers {
             opened: 0,
             admitted: BTreeMap::new(),
             dialers: BTreeMap::new(),
+            tasks: JoinSet::new(),
             cuts: BTreeSet::new(),
             delayed: TimerQueue::default(),
             delayed_bytes: 0,
@@ -113,7 +119,7 @@ impl Peers {
             refusals: BTreeMap::new(),
             told_refusals: BTreeSet::new(),
             shown_messages: options.shown_messages,
-            last_shown: RefCell::default(),
+            last_shown: String::new(),
             remarks,
         }
     }
@@ -121,8 +127,20 @@ impl Peers {
     /// Starts to connect to some servers of a cluster, and keeps them connected.
     pub fn dial(&mut self, cluster: &ClusterAddresses, is_chosen: impl Fn(NodeName) -> bool) {
         for (&server, address) in cluster.addresses.iter().filter(|(server, _)| is_chosen(**server)) {
-            self.dialers.insert(server, Dialer::begin(server, address.clone(), Rc::clone(&self.inbox)));
+            let lost = Rc::clone(self.dialers.entry(server).or_default());
+            self.tasks.spawn_local(dialing::dial(server, address.clone(), Rc::clone(&self.inbox), lost));
         }
+    }
+
+    /// Starts to accept connections. Returns the address with the actual IP and port.
+    ///
+    /// # Errors
+    /// The kernel refuses: another process listens there, or the address does not belong to this machine.
+    pub async fn listen(&mut self, address: &ServerAddress) -> io::Result<SocketAddr> {
+        let listener = TcpListener::bind(&*system::look_up(address).await?).await?;
+        let bound = listener.local_addr()?;
+        self.tasks.spawn_local(dialing::accept(listener, Rc::clone(&self.inbox)));
+        Ok(bound)
     }
 
     /// Returns the next event. Handles introductions and closed connections on the way.
@@ -151,19 +169,15 @@ impl Peers {
                     return Some(PeerEvent::Unreachable(server));
                 }
                 InboxEvent::Closed(id, why) => self.close(id, &why),
-                InboxEvent::Frame(id, frame) => match self.readable_end(id) {
-                    Some(RemoteEnd::Admitted(node)) => return Some(PeerEvent::Frame(node, frame)),
-                    Some(RemoteEnd::Stranger | RemoteEnd::Dialed(_)) => self.take_introduction(id, &frame),
+                InboxEvent::Frame(id, frame) => match self.connections.get(&id) {
+                    // The connection is about to be closed, because the other end does not read.
+                    Some((connection, _)) if connection.is_overfull() => {}
+                    Some((_, RemoteEnd::Admitted(node))) => return Some(PeerEvent::Frame(*node, frame)),
+                    Some((_, RemoteEnd::Stranger | RemoteEnd::Dialed(_))) => self.take_introduction(id, &frame),
                     None => {}
                 },
             }
         }
-    }
-
-    /// Returns which node is at the other end. Returns `None` if the connection is closed, or is about to be closed
-    /// because the other end does not read: requests from there are ignored.
-    fn readable_end(&self, id: ConnectionId) -> Option<RemoteEnd> {
-        self.connections.get(&id).filter(|(connection, _)| !connection.is_overfull()).map(|(_, end)| *end)
     }
 
     fn open(&mut self, stream: TcpStream, end: RemoteEnd) -> ConnectionId {
@@ -263,14 +277,14 @@ impl Peers {
             && !self.is_connected(*node)
             && let Some(dialer) = self.dialers.get(node)
         {
-            dialer.redial();
+            dialer.notify_one();
         }
         self.events.push_back(event);
     }
 
     /// Notes that a node sends keepalives. From now on, its connection is closed when they stop.
     pub fn expect_signs(&self, node: NodeName) {
-        if let Some((connection, _)) = self.admitted.get(&node).and_then(|id| self.connections.get(id)) {
+        if let Some(connection) = self.connection(node) {
             connection.expect_signs();
         }
     }
@@ -355,8 +369,11 @@ impl Peers {
         self.cuts.iter().copied()
     }
 
-    /// Cuts the link to a node. Delayed messages to it are lost. Returns whether the link was open.
-    pub fn cut(&mut self, node: NodeName) -> bool {
+    /// Cuts or restores the link to a node, and returns whether that is a change. A cut loses the delayed messages.
+    pub fn set_link(&mut self, node: NodeName, link: PeerLink) -> bool {
+        if link == PeerLink::Open {
+            return self.cuts.remove(&node);
+        }
         let Self { delayed, delayed_bytes, .. } = self;
         delayed.retain(|(to, frame)| {
             let is_kept = *to != node;
@@ -364,11 +381,6 @@ impl Peers {
             is_kept
         });
         self.cuts.insert(node)
-    }
-
-    /// Mends the link to a node. Returns whether it was cut.
-    pub fn mend(&mut self, node: NodeName) -> bool {
-        self.cuts.remove(&node)
     }
 
     /// Sends a frame that is not a message of the protocol. Neither a cut nor a delay affects it.
@@ -382,7 +394,7 @@ impl Peers {
             return;
         }
         self.show(now, self.own.node, to, payload);
-        if self.delay == Span(0) && !self.has_room(to) {
+        if self.delay == Span(0) && self.connection(to).is_none_or(Connection::is_overfull) {
             // Encoding takes time and memory, and a client that does not read its answers may have asked for gigabytes.
             return;
         }
@@ -395,15 +407,14 @@ impl Peers {
         }
     }
 
-    /// Returns whether a frame for this node can be sent, because the node is connected and reads.
-    fn has_room(&self, node: NodeName) -> bool {
-        let connection = self.admitted.get(&node).and_then(|id| self.connections.get(id));
-        connection.is_some_and(|(connection, _)| !connection.is_overfull())
+    /// Returns the connection with an admitted node.
+    fn connection(&self, node: NodeName) -> Option<&Connection> {
+        self.connections.get(self.admitted.get(&node)?).map(|(connection, _)| connection)
     }
 
     /// Returns whether a received message may be handled, which is not the case if the link is cut.
     #[must_use]
-    pub fn receive(&self, now: Time, from: NodeName, payload: &Payload) -> bool {
+    pub fn receive(&mut self, now: Time, from: NodeName, payload: &Payload) -> bool {
         let gets_through = !self.is_cut(from);
         if gets_through {
             self.show(now, from, self.own.node, payload);
@@ -465,7 +476,7 @@ impl Peers {
     }
 
     /// Prints a message if `--debug` asks for it: `12.034567 s1 -> s2 accept {"ballot":…}`.
-    fn show(&self, now: Time, from: NodeName, to: NodeName, payload: &Payload) {
+    fn show(&mut self, now: Time, from: NodeName, to: NodeName, payload: &Payload) {
         let kind = payload.kind();
         match self.shown_messages {
             ShownMessages::None => return,
@@ -484,7 +495,7 @@ impl Peers {
         };
         // A message to several servers is printed in full only once.
         let message = format!("{kind} {{{shown}");
-        let before = self.last_shown.replace(message.clone());
+        let before = std::mem::replace(&mut self.last_shown, message.clone());
         let message = if before == message { format!("{kind} (same as before)") } else { message };
         (self.remarks)(&format!("{now} {from} -> {to} {message}"));
     }

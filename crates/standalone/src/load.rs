@@ -10,7 +10,7 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_diagram::{TimedOutcome, Timeline};
 use splitbrain_realtime::bounds;
-use splitbrain_realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_watched};
+use splitbrain_realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_here};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::{RemarkPrinter, StandaloneOptions};
 use splitbrain_realtime::system::{self, RealClock, Signals};
@@ -140,8 +140,10 @@ struct LoadRun {
     clock: RealClock,
     progress: Box<dyn Fn(u64, Span)>,
     state: RefCell<LoadState>,
+    latencies: RefCell<Histogram<u64>>,
 }
 
+#[derive(Default)]
 struct LoadState {
     began: Option<Time>,
     ended: Time,
@@ -151,26 +153,10 @@ struct LoadState {
     delay: Span,
     begun: u64,
     errors: u64,
-    latencies: Histogram<u64>,
     timeline: LoadTimeline,
 }
 
 impl LoadState {
-    fn new() -> Self {
-        let latencies = Histogram::new_with_max(LONGEST_US, 3).expect("a range that can be held");
-        let timeline = LoadTimeline::default();
-        Self {
-            began: None,
-            ended: Time(0),
-            last_answer: Time(0),
-            delay: Span(0),
-            begun: 0,
-            errors: 0,
-            latencies,
-            timeline,
-        }
-    }
-
     /// Returns whether the operations in progress are no longer waited for. As long as answers come, they are.
     fn is_given_up(&self, end: LoadEnd, now: Time) -> bool {
         let is_over = matches!(end, LoadEnd::After(span) if now - self.began.unwrap_or_default() >= span);
@@ -194,7 +180,8 @@ impl LoadRun {
     fn new(load: Load, seed: u64, progress: Box<dyn Fn(u64, Span)>) -> Self {
         let value = Value::text(&"x".repeat(load.value_bytes));
         let ready = Barrier::new(load.clients as usize);
-        Self { load, seed, value, ready, clock: RealClock::begin(), progress, state: LoadState::new().into() }
+        let latencies = RefCell::new(Histogram::new_with_max(LONGEST_US, 3).expect("a range that can be held"));
+        Self { load, seed, value, ready, clock: RealClock::begin(), progress, state: RefCell::default(), latencies }
     }
 
     /// Runs one client, until its part of the load is done or it fails.
@@ -202,7 +189,7 @@ impl LoadRun {
         let options = StandaloneOptions { node: client, ..self.load.options.clone() };
         let (handle, commands) = ClientHandle::new();
         let (remarks, watcher) = self.listeners(client);
-        let mut session = spawn_local(run_watched(options, remarks, watcher, commands));
+        let mut session = spawn_local(run_here(options, remarks, watcher, commands));
         tokio::select! {
             biased;
             result = &mut session => result.expect("a client does not panic").map(|_| ()),
@@ -281,21 +268,18 @@ impl LoadRun {
     /// Records the latency of an operation.
     fn end(&self, begun: Time, completion: Option<&Completion>) {
         let now = self.clock.now();
-        let (count, elapsed) = {
-            let mut state = self.state.borrow_mut();
-            (state.ended, state.last_answer) = (now, now);
-            state.latencies.saturating_record((now - begun).0);
-            let (at, outcome) = (state.since_beginning(now), outcome_of(completion));
-            state.errors += u64::from(outcome != TimedOutcome::Succeeded);
-            state.timeline.add_operation(at, now - begun, outcome);
-            (state.latencies.len(), now - state.began.unwrap_or(now))
-        };
-        (self.progress)(count, elapsed);
+        let (mut state, mut latencies) = (self.state.borrow_mut(), self.latencies.borrow_mut());
+        (state.ended, state.last_answer) = (now, now);
+        latencies.saturating_record((now - begun).0);
+        let (at, outcome) = (state.since_beginning(now), outcome_of(completion));
+        state.errors += u64::from(outcome != TimedOutcome::Succeeded);
+        state.timeline.add_operation(at, now - begun, outcome);
+        (self.progress)(latencies.len(), now - state.began.unwrap_or(now));
     }
 
     fn figures(&self, was_interrupted: bool) -> LoadFigures {
-        let state = self.state.borrow();
-        let LoadState { began, ended, begun, errors, latencies, timeline, .. } = &*state;
+        let (state, latencies) = (self.state.borrow(), self.latencies.borrow());
+        let LoadState { began, ended, begun, errors, timeline, .. } = &*state;
         let (clients, operations) = (self.load.clients, latencies.len());
         let elapsed_us = began.map_or(0, |began| (*ended - began).0);
         let at = |quantile| latencies.value_at_quantile(quantile);
@@ -354,7 +338,7 @@ mod tests {
             (LoadEnd::Operations(5), None, 0, 0, 30_000),
         ] {
             let (began, last_answer, delay) = (began.map(at), at(last_answer), Span::milliseconds(delay));
-            let state = LoadState { began, last_answer, delay, ..LoadState::new() };
+            let state = LoadState { began, last_answer, delay, ..LoadState::default() };
             let is_given_up = [expected - 1, expected].map(|now| state.is_given_up(end, at(now)));
             assert_eq!(is_given_up, [false, true], "{end:?} {began:?} {last_answer:?} {delay:?}");
         }

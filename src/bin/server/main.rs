@@ -59,7 +59,7 @@ fn speak_node_protocol(protocol: Option<&'static Protocol>, folder: Option<&Path
         return console::exit(Err(ServerFolderError::Standalone { place: directory.display().to_string() }.into()));
     }
     let storage = match folder {
-        Some(folder) => node::storage_in(folder, node::DEFAULT_CLUSTER).map(Some),
+        Some(folder) => node::storage_in(folder).map(Some),
         None => node::storage_from_environment(),
     };
     let program = node::server(protocol.unwrap_or(&PROTOCOLS[0]));

@@ -38,7 +38,7 @@ const MAX_USUAL_WAITS: u64 = 8;
 /// Invariants:
 /// 1. Only the first operation of the queue was sent to a server, with the sequence number `sequence`.
 /// 2. The timer is set exactly while the queue is not empty.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ConsensusSession {
     session: u64,
     retry_after: Span,
@@ -80,18 +80,7 @@ impl ConsensusSession {
 
     /// Creates a session in real time. Its number has to be greater than those of the client's earlier sessions.
     pub fn numbered(setup: &Setup, session: u64) -> Self {
-        Self {
-            session,
-            retry_after: setup.timeouts.retry,
-            servers: Vec::new(),
-            server: None,
-            sequence: 0,
-            queue: VecDeque::new(),
-            began: Time(0),
-            attempts: 0,
-            next_attempt: Time(0),
-            answer_time: Some(Span(0)),
-        }
+        Self { session, retry_after: setup.timeouts.retry, answer_time: Some(Span(0)), ..Self::default() }
     }
 
     fn invoke(&mut self, now: Time, invoke: &Invoke, outputs: &mut Outputs) {
@@ -148,7 +137,7 @@ impl ConsensusSession {
     fn set_timer(&self, now: Time, outputs: &mut Outputs) {
         let limits = self.queue.iter().filter(|waiting| !waiting.is_told).map(|waiting| waiting.deadline);
         let next = limits.fold(self.next_attempt, Time::min);
-        outputs.set_timer(RETRY, if next > now { next - now } else { Span(0) });
+        outputs.set_timer(RETRY, next - now);
     }
 
     fn take_timer(&mut self, now: Time, outputs: &mut Outputs) {

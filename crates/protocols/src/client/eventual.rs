@@ -88,8 +88,7 @@ impl EventualSession {
         let request = self.request_for(&operation);
         let deadline = now + invoke.limit;
         let pending = Pending { invocation: invoke.msg_id, operation, request, server, deadline };
-        self.ask(now, &pending, outputs);
-        self.pending = Some(pending);
+        self.ask(now, pending, outputs);
     }
 
     /// Returns the server for the next operation. The draw depends only on the seed, the client, the session and the
@@ -122,17 +121,18 @@ impl EventualSession {
     }
 
     /// Sends the request, and sets the timer to the next repetition or the limit, whichever is earlier.
-    fn ask(&self, now: Time, pending: &Pending, outputs: &mut Outputs) {
+    fn ask(&mut self, now: Time, pending: Pending, outputs: &mut Outputs) {
         outputs.request(pending.server, pending.request.clone());
         outputs.set_timer(RETRY, self.retry_after.min(pending.deadline - now));
+        self.pending = Some(pending);
     }
 
     fn take_response(&mut self, from: NodeName, response: &Response, outputs: &mut Outputs) -> Result<(), Violation> {
         // A late answer does not change the result that was reported.
-        if self.pending.is_none() || response.in_reply_to() != self.sequence {
+        if response.in_reply_to() != self.sequence {
             return Ok(());
         }
-        let pending = self.pending.take().expect("looked at above");
+        let Some(pending) = self.pending.take() else { return Ok(()) };
         let completion = response.completion(&pending.operation, pending.invocation).ok_or_else(|| {
             Violation(format!("{from} answered a `{}` with `{}`", pending.request.kind(), response.kind()))
         })?;
@@ -164,8 +164,7 @@ impl EventualSession {
         if matches!(pending.operation, Operation::Get { .. }) {
             pending.server = self.server_after(pending.server);
         }
-        self.ask(now, &pending, outputs);
-        self.pending = Some(pending);
+        self.ask(now, pending, outputs);
     }
 
     /// Returns the next of the client's servers in ascending order, and the first one after the last.
@@ -176,9 +175,8 @@ impl EventualSession {
 
     fn attach(&mut self, now: Time, servers: &[NodeName], outputs: &mut Outputs) {
         self.servers = servers.to_vec();
-        match self.pending.take() {
-            Some(pending) if !servers.contains(&pending.server) => self.leave_server(now, pending, outputs),
-            pending => self.pending = pending,
+        if let Some(pending) = self.pending.take_if(|pending| !servers.contains(&pending.server)) {
+            self.leave_server(now, pending, outputs);
         }
     }
 
@@ -187,8 +185,7 @@ impl EventualSession {
     fn leave_server(&mut self, now: Time, mut pending: Pending, outputs: &mut Outputs) {
         if matches!(pending.operation, Operation::Get { .. }) && !self.servers.is_empty() {
             pending.server = self.server_after(pending.server);
-            self.ask(now, &pending, outputs);
-            self.pending = Some(pending);
+            self.ask(now, pending, outputs);
         } else {
             outputs.cancel_timer(RETRY);
             let text = format!("{} died or was disconnected before it answered", pending.server);

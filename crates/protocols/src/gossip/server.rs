@@ -33,39 +33,26 @@ use crate::gossip::stabilization::{PIECES, Stabilization};
 pub struct GossipServer {
     name: NodeName,
     incarnation: Incarnation,
-    neighbours: Vec<NodeName>,
+    servers: Vec<NodeName>,
     clock: u64,
     replica: Replica,
-    answered: BTreeMap<NodeName, LastWrite>,
+    /// The last write that this server has accepted from each client, with its stamp.
+    answered: BTreeMap<NodeName, (RequestId, Stamp)>,
     stabilization: Stabilization,
-}
-
-/// The last write that this server has accepted from a client, with the stamp that it has answered.
-#[derive(Debug)]
-struct LastWrite {
-    session: u64,
-    sequence: u64,
-    stamp: Stamp,
 }
 
 impl GossipServer {
     /// Creates a server without data. Its first input brings the records of earlier incarnations.
     pub fn new(setup: &Setup) -> Self {
-        let mut server = Self {
+        Self {
             name: setup.name,
             incarnation: setup.incarnation,
-            neighbours: Vec::new(),
+            servers: setup.servers.clone(),
             clock: 0,
             replica: Replica::default(),
             answered: BTreeMap::new(),
             stabilization: Stabilization::default(),
-        };
-        server.set_members(&setup.servers);
-        server
-    }
-
-    fn set_members(&mut self, servers: &[NodeName]) {
-        self.neighbours = servers.iter().copied().filter(|&server| server != self.name).collect();
+        }
     }
 
     /// Recovers from the records of earlier incarnations, and persists that another one begins.
@@ -138,36 +125,36 @@ impl GossipServer {
     }
 
     fn take_write(&mut self, from: NodeName, write: &Write, outputs: &mut Outputs) {
+        let request = RequestId { client: from, session: write.session, sequence: write.msg_id };
         let stamp = match self.answered.get(&from) {
             // The client repeats its last request.
-            Some(last) if (last.session, last.sequence) == (write.session, write.msg_id) => last.stamp,
+            Some((last, stamp)) if *last == request => *stamp,
             // This is a late copy of an older request. The session has sent a newer one since, so nobody waits for the
             // answer. Applying the write now would order it after later writes of the session.
-            Some(last) if (last.session, last.sequence) > (write.session, write.msg_id) => return,
+            Some((last, _)) if last.is_newer_than(&request) => return,
             Some(_) | None if self.clock.max(write.clock) >= limits::GREATEST_CLOCK => {
                 // A client that sends the greatest clock may end all writes on this server, but must not end the
                 // server: the other servers, and this one's next incarnation, would refuse a greater stamp.
                 let text = "no greater Lamport clock is left for a write";
                 return outputs.respond(from, refuse(write.msg_id, ErrorCode::NOT_SUPPORTED, text));
             }
-            Some(_) | None => self.issue(from, write, outputs),
+            Some(_) | None => self.issue(request, write, outputs),
         };
         let response = Response::Write(WriteOk { in_reply_to: write.msg_id, stamp: Some(stamp) });
         outputs.respond_in(write.session, from, response);
     }
 
     /// Stamps a new write, applies and persists it, and sends it once to each neighbour.
-    fn issue(&mut self, from: NodeName, write: &Write, outputs: &mut Outputs) -> Stamp {
+    fn issue(&mut self, request: RequestId, write: &Write, outputs: &mut Outputs) -> Stamp {
         self.clock = self.clock.max(write.clock) + 1;
         let stamp = Stamp { clock: self.clock, server: self.name, incarnation: self.incarnation };
         let (key, value) = (write.key.clone(), write.value.clone());
         let nonce = Nonce::search(&Operation::Put { key: key.clone(), value: value.clone() }.to_string());
-        let request = RequestId { client: from, session: write.session, sequence: write.msg_id };
         let entry = GossipWrite { key, value, stamp, request, nonce };
         self.apply_and_keep(&entry, outputs).expect("the search finds nonces that the rule accepts");
         let payload = Payload::peer(GossipMessage::Write(Replicated { entry }));
         // The write may leave before it is durable: if it is lost here, its stamp is never issued again.
-        for &neighbour in &self.neighbours {
+        for &neighbour in self.servers.iter().filter(|server| **server != self.name) {
             outputs.send_early(neighbour, payload.clone());
         }
         stamp
@@ -194,11 +181,10 @@ impl GossipServer {
         let GossipWrite { stamp, request, .. } = *entry;
         self.clock = self.clock.max(stamp.clock);
         if stamp.server == self.name {
-            let RequestId { client, session, sequence } = request;
-            let last = self.answered.entry(client).or_insert(LastWrite { session, sequence, stamp });
+            let last = self.answered.entry(request.client).or_insert((request, stamp));
             // Other servers may return an older write of the client after a newer one.
-            if (last.session, last.sequence) < (session, sequence) {
-                *last = LastWrite { session, sequence, stamp };
+            if request.is_newer_than(&last.0) {
+                *last = (request, stamp);
             }
         }
         Ok(hash)
@@ -229,7 +215,7 @@ impl Machine for GossipServer {
             }
             Input::Peer { from, message: GossipMessage::Stabilize(piece) } => self.merge_piece(from, piece, outputs)?,
             Input::Timer { id: PIECES } => self.stabilization.send_some(outputs),
-            Input::Control(Control::Members { servers }) => self.set_members(servers),
+            Input::Control(Control::Members { servers }) => self.servers.clone_from(servers),
             Input::Control(Control::Stabilize(order)) => self.stabilization.begin(order, &self.replica, outputs),
             // Gossip has no leader.
             Input::Control(Control::Nominate) => {}

@@ -92,7 +92,7 @@ impl Acceptor {
         }
         let length = self.log.accepted();
         let (known, new) = split_at_height(length, skip, blocks);
-        if skip > length || !self.is_continued_by(skip, known, new) {
+        if !self.is_continued_by(skip, known, new) {
             return Ok(AcceptResult::Ignored);
         }
         if !new.is_empty() {
@@ -104,16 +104,13 @@ impl Acceptor {
     /// Returns whether the log of a leader continues this one. After its first `skip` blocks the leader has `known`,
     /// and then `new`. Its log does not continue this one if this server has copied blocks that a greater ballot
     /// decided, or if a disk has lost blocks that its server had acknowledged.
-    pub fn is_continued_by(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
-        skip <= self.log.accepted() && self.is_linked(skip, known, new)
-    }
-
-    /// Returns whether this log has `known` after its first `skip` blocks, and the first of `new` points to the last of
-    /// them. Blocks are compared by all their fields: a hash covers neither the request nor where a string ends, so two
+    ///
+    /// Blocks are compared by all their fields: a hash covers neither the request nor where a string ends, so two
     /// different blocks may share one.
-    fn is_linked(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
-        let last = self.log.hash_at(skip + known.len() as u64);
-        self.log.blocks_after(skip).starts_with(known) && new.first().is_none_or(|first| first.previous == last)
+    pub fn is_continued_by(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
+        skip <= self.log.accepted()
+            && self.log.blocks_after(skip).starts_with(known)
+            && new.first().is_none_or(|first| first.previous == self.log.hash_at(skip + known.len() as u64))
     }
 
     /// Stages a piece of a leader's log that follows the first `base` blocks, and accepts the whole log with the last
@@ -194,11 +191,8 @@ impl Acceptor {
     /// If the blocks are not a chain.
     pub fn copy_decided(&mut self, skip: u64, blocks: &[Rc<Block>], outputs: &mut Outputs) -> Result<bool, ChainError> {
         let start = self.log.decided();
-        if skip > start {
-            return Ok(false);
-        }
         let (known, new) = split_at_height(start, skip, blocks);
-        if !self.is_linked(skip, known, new) {
+        if skip > start || !self.is_continued_by(skip, known, new) {
             return Ok(false);
         }
         // Blocks that this server has accepted already need no record.

@@ -14,7 +14,7 @@ use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode};
 
 use crate::node::shell::{ShellError, SteppedNode, Storage};
-use crate::node::step::{LineError, StepInput, StepOutput};
+use crate::node::step::{StepInput, StepOutput};
 
 /// The longest line that a node accepts, in bytes, without its line break.
 const LINE_DOWN_BYTES: usize = limits::LINE_BYTES + limits::HEADER_BYTES;
@@ -164,8 +164,7 @@ impl LineNode {
                 return Err(NodeError::NoLockstep);
             };
             self.name = Some(init.node_id);
-            self.step(init.node_id, header, StepInput::Init(&init), &down.src)?;
-            return Ok(());
+            return self.step(init.node_id, header, StepInput::Init(&init), &down.src);
         };
         // An inspection is not a step: it needs no time, and does not change the machine.
         if (&*down.src, &*kind) == (MASTER, "inspect") {
@@ -178,10 +177,7 @@ impl LineNode {
             StepInput::Init(_) => Err(malformed("unexpected second `init`".to_owned())),
             StepInput::Input(_) | StepInput::DiskSpace(_) => self.step(name, header, input, &down.src),
         });
-        taken.map_err(|error| match error {
-            LineError::UnknownControl(kind) => malformed(format!("unknown control message `{kind}`")),
-            LineError::Body(_) | LineError::Source(_) => malformed(error.to_string()),
-        })?
+        taken.map_err(|error| malformed(error.to_string()))?
     }
 
     fn step(

@@ -9,37 +9,21 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::machine::{
-    AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup,
-};
+use splitbrain_core::base::Time;
+use splitbrain_core::machine::{AnyInput, AnyMachine, InputError, Output, Outputs, Program, Setup};
+use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::control::{Init, Inspect, InspectOk};
-use splitbrain_core::wire::disk::{DiskSpace, FileName};
-use splitbrain_core::wire::{DATA_FOLDER, StateChange};
+use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
-use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, Medium, OpenMode, OpenedLog};
+use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, Medium, OpenedLog};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
 
-/// The place of a node's log, and the cluster to which the log belongs.
+/// The place of a node's log in a simulation.
 pub struct Storage {
     /// The file that holds the log.
     pub medium: Box<dyn Medium>,
-    /// The name of the node's cluster.
-    pub cluster: String,
     /// The name of the file in errors.
     pub place: String,
-}
-
-impl Storage {
-    /// Opens the log of the node `node`, which runs `program`.
-    ///
-    /// # Errors
-    /// The log is corrupt, belongs to another node, or cannot be read or written.
-    pub fn open(self, program: &Program, node: NodeName, room: DiskSpace) -> Result<OpenedLog, LogError> {
-        let Self { medium, cluster, place } = self;
-        let owner = LogOwner::new(program.name, &cluster, node);
-        Log::open(medium, OpenMode { owner: &owner, room, place })
-    }
 }
 
 /// The name of the cluster if none is given.
@@ -50,12 +34,12 @@ pub const DEFAULT_CLUSTER: &str = "main";
 ///
 /// # Errors
 /// Another node has locked the directory, or the directory cannot be created or written.
-pub fn storage_in(folder: &Path, cluster: &str) -> io::Result<Storage> {
+pub fn storage_in(folder: &Path) -> io::Result<Storage> {
     let file = FileName::log();
     let locked = LockedFolder::open(folder).map_err(io::Error::other)?;
     let medium = LogFile::open(Rc::new(locked), file.as_str()).map_err(io::Error::other)?;
     let place = folder.join(file.as_str()).display().to_string();
-    Ok(Storage { medium: Box::new(medium), cluster: cluster.to_owned(), place })
+    Ok(Storage { medium: Box::new(medium), place })
 }
 
 /// Returns a server's storage in the directory that the master has given it. Errors name the log file without its path:
@@ -64,7 +48,7 @@ pub fn storage_in(folder: &Path, cluster: &str) -> io::Result<Storage> {
 /// # Errors
 /// See [`storage_in`].
 pub fn storage_of_host(folder: &Path) -> io::Result<Storage> {
-    Ok(Storage { place: FileName::log().to_string(), ..storage_in(folder, DEFAULT_CLUSTER)? })
+    Ok(Storage { place: FileName::log().to_string(), ..storage_in(folder)? })
 }
 
 /// Returns a server's storage in the directory that the environment variable [`DATA_FOLDER`] names, or none if it is
@@ -97,7 +81,8 @@ pub enum ShellError {
 
 /// A machine that has started, with its log.
 pub struct Shell {
-    machine: Box<dyn AnyMachine>,
+    /// The machine. Its inputs must go through the shell, which collects the outputs.
+    pub machine: Box<dyn AnyMachine>,
     /// Keeps the machine's records. Clients have no log, nor have servers without a directory.
     log: Option<Log>,
     /// What the machine has emitted since the last flush.
@@ -118,8 +103,12 @@ impl Shell {
     ) -> Result<Self, ShellError> {
         let Init { node_id, node_ids, seed, incarnation, timeouts, protocol_options, disk, .. } = init.clone();
         let timeouts = timeouts.expect("an `init` that offers lockstep holds timeouts");
-        let opened = storage.map(|storage| storage.open(program, node_id, disk)).transpose()?;
-        effects.extend(opened.as_ref().and_then(|opened| opened.cut.clone()).map(NodeOutput::Disk));
+        let owner = LogOwner::new(program.name, DEFAULT_CLUSTER, node_id);
+        let mut opened = storage.map(|storage| Log::open(storage.medium, storage.place, &owner)).transpose()?;
+        if let Some(OpenedLog { log, cut, .. }) = &mut opened {
+            log.space = disk;
+            effects.extend(cut.take().map(NodeOutput::Disk));
+        }
         let setup = Setup { name: node_id, servers: node_ids, seed, incarnation, timeouts, protocol_options };
         Self::begin(program, opened, setup, now, effects)
     }
@@ -138,16 +127,12 @@ impl Shell {
         let (log, records) = opened.map(|OpenedLog { log, records, .. }| (log, records)).unzip();
         let records = records.unwrap_or_default();
         let mut shell = Self { machine: (program.machine)(setup), log, outputs: Outputs::default() };
-        let started = shell.step(now, AnyInput::Start { records: &records }, effects);
-        started.map_err(|error| shell.at_its_log(error))?;
-        Ok(shell)
-    }
-
-    /// Names the log in an error that the machine returned at its start: its first input consists of the log's records.
-    fn at_its_log(&self, error: ShellError) -> ShellError {
-        match (error, &self.log) {
-            (ShellError::Input(source), Some(log)) => ShellError::Records { place: log.place().to_owned(), source },
-            (error, _) => error,
+        match (shell.step(now, AnyInput::Start { records: &records }, effects), &shell.log) {
+            // The first input consists of the log's records, so the error names the log.
+            (Err(ShellError::Input(source)), Some(log)) => {
+                Err(ShellError::Records { place: log.place.clone(), source })
+            }
+            (result, _) => result.map(|()| shell),
         }
     }
 
@@ -192,7 +177,16 @@ impl Shell {
             effects.extend(log.append()?.map(NodeOutput::Disk));
         }
         for output in outputs {
-            effects.extend(effect_of(output, log.as_ref()));
+            effects.push(match output {
+                Output::Persist(_) => unreachable!("records come before everything else"),
+                Output::Sync if log.is_none() => continue,
+                Output::Sync => NodeOutput::Disk(DiskOutput::Sync { file: FileName::log() }),
+                Output::Send { to, payload } => NodeOutput::Send { to, payload },
+                Output::SendEarly { to, payload } => NodeOutput::SendEarly { to, payload },
+                Output::SetTimer { id, after } => NodeOutput::SetTimer { id, after },
+                Output::CancelTimer { id } => NodeOutput::CancelTimer { id },
+                Output::Complete(completion) => NodeOutput::Complete(completion),
+            });
         }
         Ok(())
     }
@@ -206,35 +200,10 @@ impl Shell {
         Ok(self.log.as_mut().map_or(Ok(()), Log::sync)?)
     }
 
-    /// Decodes a message from another server: see [`AnyMachine::decode_peer`].
-    ///
-    /// # Errors
-    /// The bytes are not a message of the machine's protocol.
-    pub fn decode_peer(&self, bytes: &[u8]) -> Result<Payload, DecodeError> {
-        self.machine.decode_peer(bytes)
-    }
-
-    /// Returns what has changed in the machine: see [`AnyMachine::take_changes`].
-    pub fn take_changes(&mut self) -> StateChange {
-        self.machine.take_changes()
-    }
-
-    /// Answers a question about the machine's state: see [`AnyMachine::inspect`].
-    #[must_use]
-    pub fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
-        self.machine.inspect(question)
-    }
-
-    /// Returns the machine itself: see [`AnyMachine::as_any`].
-    #[must_use]
-    pub fn machine(&self) -> Option<&dyn Any> {
-        self.machine.as_any()
-    }
-
     /// Sets whether the disk has space. While it is full, appends to the log fail.
-    pub fn set_room(&mut self, room: DiskSpace) {
+    pub fn set_space(&mut self, space: DiskSpace) {
         if let Some(log) = &mut self.log {
-            log.set_room(room);
+            log.space = space;
         }
     }
 }
@@ -264,21 +233,16 @@ impl SteppedNode {
     /// If its first step is not `init`.
     pub fn step(&mut self, now: Time, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ShellError> {
         let effects = &mut output.effects;
-        let shell = match (input, &mut self.shell) {
-            (StepInput::Init(init), shell) => {
-                shell.insert(Shell::start(&self.program, self.storage.take(), init, now, effects)?)
-            }
-            (StepInput::Input(input), Some(shell)) => {
-                shell.step(now, input, effects)?;
-                shell
-            }
-            (StepInput::DiskSpace(room), Some(shell)) => {
-                shell.set_room(room);
-                shell
-            }
-            (StepInput::Input(_) | StepInput::DiskSpace(_), None) => unreachable!("`init` comes first"),
-        };
-        output.changes = shell.take_changes();
+        if let StepInput::Init(init) = input {
+            self.shell = Some(Shell::start(&self.program, self.storage.take(), init, now, effects)?);
+        }
+        let shell = self.shell.as_mut().expect("`init` comes first");
+        match input {
+            StepInput::Init(_) => {}
+            StepInput::Input(input) => shell.step(now, input, effects)?,
+            StepInput::DiskSpace(space) => shell.set_space(space),
+        }
+        output.changes = shell.machine.take_changes();
         Ok(())
     }
 
@@ -288,25 +252,12 @@ impl SteppedNode {
     /// If the node has not got its `init` yet.
     #[must_use]
     pub fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
-        self.shell.as_ref().expect("`init` comes first").inspect(question)
+        self.shell.as_ref().expect("`init` comes first").machine.inspect(question)
     }
 
     /// Returns the node's machine after `init`: see [`AnyMachine::as_any`].
     #[must_use]
     pub fn machine(&self) -> Option<&dyn Any> {
-        self.shell.as_ref()?.machine()
-    }
-}
-
-/// Converts an output of the machine to an output of the node. A sync disappears if the node has no log.
-fn effect_of(output: Output, log: Option<&Log>) -> Option<NodeOutput> {
-    match output {
-        Output::Persist(_) => unreachable!("records come before everything else"),
-        Output::Sync => log.map(|log| NodeOutput::Disk(log.sync_output())),
-        Output::Send { to, payload } => Some(NodeOutput::Send { to, payload }),
-        Output::SendEarly { to, payload } => Some(NodeOutput::SendEarly { to, payload }),
-        Output::SetTimer { id, after } => Some(NodeOutput::SetTimer { id, after }),
-        Output::CancelTimer { id } => Some(NodeOutput::CancelTimer { id }),
-        Output::Complete(completion) => Some(NodeOutput::Complete(completion)),
+        self.shell.as_ref()?.machine.as_any()
     }
 }

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::{NodeName, NotANodeName, Span};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::wire::control::{Control, Init, InitOk, LOCKSTEP};
 use splitbrain_core::wire::disk::{DISK, DiskOutput, DiskSpace, DiskSpaceChange};
@@ -169,8 +169,8 @@ pub enum LineError {
     #[error(transparent)]
     Body(#[from] serde_json::Error),
     /// The sender has no valid name.
-    #[error("{0}")]
-    Source(String),
+    #[error(transparent)]
+    Source(#[from] NotANodeName),
 }
 
 impl StepInput<'_> {
@@ -218,8 +218,7 @@ impl StepInput<'_> {
                 take(StepInput::DiskSpace(room))
             }
             (source, kind) => {
-                let from = source.parse().map_err(|error| LineError::Source(format!("{error}")))?;
-                take(StepInput::Input(AnyInput::Message { from, payload: &Payload::text(kind, body) }))
+                take(StepInput::Input(AnyInput::Message { from: source.parse()?, payload: &Payload::text(kind, body) }))
             }
         })
     }

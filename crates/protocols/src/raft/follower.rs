@@ -4,7 +4,7 @@ use crate::replicated::Progress;
 
 /// A follower, as its leader sees it. While the follower's log may differ from the leader's, the leader probes: it
 /// sends one append at a time, until one fits. From then on it sends appends as soon as there are entries.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct RaftFollower {
     /// The index after which the probing append begins; none once an append has fitted.
     pub probe: Option<u64>,
@@ -29,16 +29,7 @@ impl RaftFollower {
     /// Creates a follower whose log is unknown. The first append begins after `index`.
     pub fn new(index: u64) -> Self {
         let progress = Progress::new(index, 0);
-        Self {
-            probe: Some(index),
-            progress,
-            commit_sent: 0,
-            is_commit_due: false,
-            is_voter: true,
-            is_stalled: false,
-            is_active: true,
-            is_heard: false,
-        }
+        Self { probe: Some(index), progress, is_voter: true, is_active: true, ..Self::default() }
     }
 
     /// Notes that a message of the follower has arrived, which tells whether the follower is a voter.

@@ -302,7 +302,7 @@ impl RaftLeader {
     /// Returns how many voters were heard since the last call, the leader itself included.
     fn take_active(&mut self) -> usize {
         let active = |follower: &mut RaftFollower| std::mem::take(&mut follower.is_active) && follower.is_voter;
-        1 + self.followers.values_mut().filter_map(|follower| active(follower).then_some(())).count()
+        1 + self.followers.values_mut().map(active).filter(|is_active| *is_active).count()
     }
 
     /// Handles the request of a follower that wants to lead.
@@ -330,11 +330,7 @@ impl RaftLeader {
     pub fn gives_up_transfer(&mut self) -> bool {
         let Some(transfer) = &mut self.transfer else { return false };
         transfer.heartbeats_left -= 1;
-        let is_over = transfer.heartbeats_left == 0;
-        if is_over {
-            self.transfer = None;
-        }
-        is_over
+        self.transfer.take_if(|transfer| transfer.heartbeats_left == 0).is_some()
     }
 }
 

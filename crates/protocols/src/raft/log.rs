@@ -20,7 +20,8 @@ use crate::replicated::{OperationResult, ReplicatedLog, ReplicatedRecord as _};
 /// 3. Terms ascend. The first entry of each term is a no-op, and no other entry is one.
 #[derive(Debug, Default)]
 pub struct RaftLog {
-    blocks: ReplicatedLog,
+    /// The blocks among the entries. A leader appends to them directly.
+    pub blocks: ReplicatedLog,
     terms: EntryTerms,
     commit: u64,
 }
@@ -55,16 +56,6 @@ impl RaftLog {
     /// Creates a log without entries.
     pub fn new(blocks: ReplicatedLog) -> Self {
         Self { blocks, ..Self::default() }
-    }
-
-    /// Returns the blocks among the entries.
-    pub fn blocks(&self) -> &ReplicatedLog {
-        &self.blocks
-    }
-
-    /// Returns the blocks, so that a leader can append to them.
-    pub fn blocks_mut(&mut self) -> &mut ReplicatedLog {
-        &mut self.blocks
     }
 
     /// Returns the number of entries.

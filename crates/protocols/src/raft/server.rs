@@ -110,13 +110,13 @@ impl RaftServer {
 
     /// Returns how many blocks this server has decided.
     pub fn decided(&self) -> u64 {
-        self.log.blocks().decided()
+        self.log.blocks.decided()
     }
 
     fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
         let is_disk_lost = recover_records(self.incarnation, records, |record| self.recover(record), outputs)?;
         self.is_learner |= is_disk_lost;
-        self.log.blocks_mut().end_recovery();
+        self.log.blocks.end_recovery();
         self.restart_election_timer(outputs);
         Ok(())
     }
@@ -166,7 +166,7 @@ impl RaftServer {
             RaftMessage::Entries(entries) => self.handle_entries(from, entries, outputs)?,
             RaftMessage::Forward(forward) => {
                 let leadership = self.role.proposer(self.leader);
-                self.requests.handle_forward(forward, self.log.blocks_mut(), &leadership, outputs);
+                self.requests.handle_forward(forward, &mut self.log.blocks, &leadership, outputs);
             }
             RaftMessage::ReadIndexOk(answer) => self.requests.reads.confirm(*answer),
             RaftMessage::AppendOk(answer) => {
@@ -234,7 +234,7 @@ impl RaftServer {
                 self.set_heartbeat_timer(outputs);
                 if gives_up_transfer {
                     // Requests have waited for the end of the transfer.
-                    self.requests.propose_queued(self.log.blocks_mut(), outputs);
+                    self.requests.propose_queued(&mut self.log.blocks, outputs);
                 }
             }
         }
@@ -252,7 +252,7 @@ impl RaftServer {
         leader.revision = self.revision;
         self.leader = Some(self.members.own);
         self.log.begin_term(self.term);
-        self.requests.propose_queued(self.log.blocks_mut(), outputs);
+        self.requests.propose_queued(&mut self.log.blocks, outputs);
         outputs.cancel_timer(ELECTION);
         self.set_heartbeat_timer(outputs);
         leader.replicate(&self.log, outputs);
@@ -286,12 +286,12 @@ impl RaftServer {
             // A leader that has committed nothing in its term does not know which entries are committed (Ongaro 2014,
             // section 6.4).
             let has_committed_in_term = self.log.position(self.log.commit()).term == self.term;
-            if has_committed_in_term && leader.confirmations.begin(self.log.blocks().decided()) {
+            if has_committed_in_term && leader.confirmations.begin(self.log.blocks.decided()) {
                 leader.send_heartbeats(&self.log, outputs);
             }
             reads.send_confirmed::<RaftMessage>(&mut leader.confirmations, self.members.count(), outputs);
         }
-        reads.answer(self.log.blocks(), outputs);
+        reads.answer(&self.log.blocks, outputs);
     }
 
     fn report(&self) -> ReportedStatus {
@@ -301,7 +301,7 @@ impl RaftServer {
             RaftRole::PreCandidate(_) | RaftRole::Candidate(_) => ServerRole::Candidate,
             RaftRole::Leader(_) => ServerRole::Leader,
         };
-        let blocks = self.log.blocks();
+        let blocks = &self.log.blocks;
         let queued = blocks.accepted() - blocks.decided() + self.requests.count(blocks);
         ReportedStatus { role: Some(role), term: Some(self.term), queued: Some(queued) }
     }
@@ -341,7 +341,7 @@ impl Machine for RaftServer {
             Input::Start { records } => self.start(records, outputs)?,
             Input::Request { from, request } => {
                 let leadership = self.role.proposer(self.leader);
-                self.requests.handle(from, request, self.log.blocks_mut(), &leadership, outputs);
+                self.requests.handle(from, request, &mut self.log.blocks, &leadership, outputs);
             }
             Input::Peer { from, message } => self.handle_message(now, from, message, outputs)?,
             Input::Timer { id: ELECTION } => self.handle_election_timer(now, outputs),
@@ -368,13 +368,13 @@ impl Machine for RaftServer {
 
     fn take_changes(&mut self) -> StateChange {
         let now = self.report();
-        let changes = self.log.blocks_mut().take_changes();
+        let changes = self.log.blocks.take_changes();
         self.reported.add_changes(now, changes)
     }
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         let under = |height| Some(Under::Term(self.log.term_of_block(height)));
-        Some(ServerView { under, queue: self.requests.iter(), log: self.log.blocks() }.inspect(question))
+        Some(ServerView { under, queue: self.requests.iter(), log: &self.log.blocks }.inspect(question))
     }
 }
 

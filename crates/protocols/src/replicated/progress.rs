@@ -2,7 +2,7 @@
 
 /// How much of the leader's log a follower was sent, and has acknowledged. A follower that is up to date gets new
 /// entries at once. One that is behind gets the log in pieces, each after it has acknowledged the one before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The length of the log that the follower was sent.
     pub sent: u64,
@@ -30,7 +30,7 @@ impl Progress {
     /// Creates the progress of a follower that has acknowledged a log of length `acknowledged`, and is sent the entries
     /// after the first `sent` next.
     pub fn new(sent: u64, acknowledged: u64) -> Self {
-        Self { sent, acknowledged, acknowledged_before: None, awaits_long_piece: false, repeats: 0, rounds_left: 0 }
+        Self { sent, acknowledged, ..Self::default() }
     }
 
     /// Returns whether the follower has acknowledged everything that it was sent.

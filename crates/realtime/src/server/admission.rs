@@ -14,7 +14,7 @@ impl RunningServer {
     /// Handles the introduction of a node that belongs to this cluster.
     pub(super) fn admit_or_refuse(&mut self, id: ConnectionId, other: &Handshake) -> Result<(), FatalError> {
         let is_dialed = self.peers.dialed(id).is_some();
-        if let Err(error) = self.check_direction(is_dialed, other).and_then(|()| self.check_session(other)) {
+        if let Err(error) = self.check_admission(is_dialed, other) {
             self.peers.refuse(id, Some(other.node), &error);
             return Ok(());
         }
@@ -53,18 +53,12 @@ impl RunningServer {
         Ok(())
     }
 
-    /// Refuses a server that should have been dialed by this one. Otherwise two servers could have two connections.
-    fn check_direction(&self, is_dialed: bool, other: &Handshake) -> Result<(), HandshakeError> {
+    /// Refuses a server that should have been dialed by this one, so that two servers have only one connection. Refuses
+    /// a client if a later session with its name is connected, or if there are too many clients.
+    fn check_admission(&self, is_dialed: bool, other: &Handshake) -> Result<(), HandshakeError> {
         if !is_dialed && other.node.is_server() && other.node < self.options.node {
-            let text = "the server with the higher id must open the connection";
-            return Err(HandshakeError(text.to_owned()));
+            return Err(HandshakeError("the server with the higher id must open the connection".to_owned()));
         }
-        Ok(())
-    }
-
-    /// Refuses a client if a later session with its name is connected, or if there are too many clients. A later
-    /// session replaces an earlier one, and never the reverse.
-    fn check_session(&self, other: &Handshake) -> Result<(), HandshakeError> {
         match self.sessions.get(&other.node) {
             Some(session) if Some(*session) > other.session => Err(HandshakeError(replaced(other.node))),
             None if !other.node.is_server() && self.sessions.len() >= bounds::CLIENTS => {
@@ -132,11 +126,8 @@ impl RunningServer {
 
     /// Handles a cut or mended link at the other end.
     pub(super) fn handle_link(&mut self, node: NodeName, link: PeerLink) {
-        let (is_changed, what) = match link {
-            PeerLink::Cut => (self.peers.cut(node), "cut"),
-            PeerLink::Open => (self.peers.mend(node), "restored"),
-        };
-        if is_changed {
+        if self.peers.set_link(node, link) {
+            let what = if link == PeerLink::Cut { "cut" } else { "restored" };
             (self.remarks)(&format!("{node} has {what} the link {node} {}", self.options.node));
         }
     }

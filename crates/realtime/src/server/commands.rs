@@ -16,13 +16,9 @@ pub(super) type ServerTask = Box<dyn FnOnce(&mut RunningServer) + Send>;
 
 /// Sends commands to a server from other threads. The server continues when all handles are dropped.
 #[derive(Clone)]
-pub struct ServerHandle(mpsc::Sender<ServerTask>);
+pub struct ServerHandle(pub(super) mpsc::Sender<ServerTask>);
 
 impl ServerHandle {
-    pub(super) fn new(commands: mpsc::Sender<ServerTask>) -> Self {
-        Self(commands)
-    }
-
     /// Runs `question` on the server's thread, and waits for the answer. Returns `None` if the server has left.
     pub fn ask<T: Send + 'static>(&self, question: impl FnOnce(&mut RunningServer) -> T + Send + 'static) -> Option<T> {
         let (answer, answered) = oneshot::channel();
@@ -47,7 +43,7 @@ impl RunningServer {
         let mut all = Vec::new();
         loop {
             let question = Inspect { msg_id: 0, part, skip: all.len() as u64 };
-            let piece = self.engine.as_ref().and_then(|engine| engine.shell.inspect(&question));
+            let piece = self.engine.as_ref().and_then(|engine| engine.shell.machine.inspect(&question));
             let piece = piece.ok_or_else(|| self.nothing_to_show())?;
             let has_more = piece.more;
             all.extend(entries(piece).ok_or_else(|| self.nothing_to_show())?);
@@ -92,24 +88,16 @@ impl RunningServer {
         self.peers.cut_nodes().collect()
     }
 
-    /// Cuts the link to a server, in both directions. Returns whether the link was open.
-    pub fn cut(&mut self, other: NodeName) -> bool {
-        let was_open = self.peers.cut(other);
-        self.peers.tell(other, &Frame::Link(PeerLink::Cut));
-        was_open
-    }
-
-    /// Mends the link to a server. Returns whether it was cut.
-    pub fn mend(&mut self, other: NodeName) -> bool {
-        let was_cut = self.peers.mend(other);
-        self.peers.tell(other, &Frame::Link(PeerLink::Open));
-        was_cut
+    /// Cuts or restores the link to a server, in both directions. Returns whether that is a change.
+    pub fn set_link(&mut self, other: NodeName, link: PeerLink) -> bool {
+        self.peers.tell(other, &Frame::Link(link));
+        self.peers.set_link(other, link)
     }
 
     /// Mends the links to all servers except `but`. Returns the servers to which the link is still cut.
     pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> Vec<NodeName> {
         for other in self.cut_links().into_iter().filter(|other| !but.contains(other)) {
-            self.mend(other);
+            self.set_link(other, PeerLink::Open);
         }
         self.cut_links()
     }

@@ -19,11 +19,11 @@ use std::rc::Rc;
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{AnyInput, Payload, Setup};
 use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::{Digest, Request, ServerRole, StateChange};
+use splitbrain_core::wire::{Digest, ServerRole, StateChange};
 use splitbrain_protocols::node;
 use tokio::sync::mpsc;
-use tokio_util::task::AbortOnDropHandle;
 
+use crate::bounds;
 use crate::cluster::ServerAddress;
 use crate::engine::{Engine, FatalError};
 use crate::folder::ServerFolder;
@@ -34,8 +34,8 @@ use crate::peers::{PeerEvent, Peers};
 use crate::recording::Recorder;
 use crate::server::gossip::Exchanges;
 use crate::system::{self, RealClock, Signals};
-use crate::{bounds, dialing};
 
+pub use crate::frame::PeerLink;
 pub use commands::ServerHandle;
 
 /// The options that only a server has.
@@ -67,7 +67,7 @@ pub fn serve(
         let signals = Signals::listen()?;
         let mut server = RunningServer::begin(options, server, remarks).await?;
         let (commands, received) = mpsc::channel(bounds::COMMANDS);
-        begun(ServerHandle::new(commands))?;
+        begun(ServerHandle(commands))?;
         server.run(received, signals).await
     })?
 }
@@ -128,7 +128,6 @@ pub struct RunningServer {
     is_nominated: bool,
     /// The verdict with which the process ends, if the server was told to leave.
     verdict: Option<Verdict>,
-    _listener: AbortOnDropHandle<()>,
 }
 
 impl RunningServer {
@@ -144,8 +143,7 @@ impl RunningServer {
             options.recording.as_ref().map(|path| Recorder::create(path, Rc::clone(&remarks))).transpose()?;
         let own = options.node;
         let mut peers = Peers::new(&options, None, Rc::clone(&remarks));
-        let listener = dialing::listen(&listen, Rc::clone(&peers.inbox)).await;
-        let (place, listener) = listener.map_err(|source| cannot_listen(own, &listen, source))?;
+        let place = peers.listen(&listen).await.map_err(|source| cannot_listen(own, &listen, source))?;
         remarks(&format!("{} is listening on {place}; its data directory is {}", own.in_words(), path.display()));
         if let Some(remark) = who_can_join(&listen, place) {
             remarks(&remark);
@@ -174,7 +172,6 @@ impl RunningServer {
             told: ServerStatus::default(),
             is_nominated: false,
             verdict: None,
-            _listener: listener,
             options,
             remarks,
         };
@@ -269,8 +266,14 @@ impl RunningServer {
 
     fn take_frame(&mut self, from: NodeName, bytes: &[u8]) -> Result<(), FatalError> {
         match (frame::read(bytes), from.is_server()) {
-            (Ok(Frame::Peer(message)), true) => self.take_message(from, message),
-            (Ok(Frame::Request(request)), false) => self.take_request(from, request.into()),
+            (Ok(Frame::Peer(message)), true) => {
+                let Some(engine) = &self.engine else { return Ok(()) };
+                match engine.shell.machine.decode_peer(message) {
+                    Ok(payload) => self.take_message(from, &payload),
+                    Err(error) => self.peers.disconnect(from, &error.to_string()),
+                }
+            }
+            (Ok(Frame::Request(request)), false) => self.take_message(from, &Payload::request(request.into())),
             // However many nominations arrive, the machine gets one in each turn, because each may raise the term.
             (Ok(Frame::Nominate), _) => self.is_nominated = true,
             (Ok(Frame::Founding(founding)), true) => self.handle_founding(from, founding)?,
@@ -289,29 +292,13 @@ impl RunningServer {
         Ok(())
     }
 
-    /// Handles a message of the protocol. Without a machine, the message is lost, as if this server were not running.
-    /// If the machine refuses it, the sender is faulty: its connection is closed, and nothing else changes.
-    fn take_message(&mut self, from: NodeName, bytes: &[u8]) {
-        let Some(engine) = &mut self.engine else { return };
-        let refused = match engine.shell.decode_peer(bytes) {
-            Ok(payload) if self.peers.receive(self.clock.now(), from, &payload) => {
-                engine.take(AnyInput::Message { from, payload: &payload }).err().map(|error| error.to_string())
-            }
-            Ok(_) => None,
-            Err(error) => Some(error.to_string()),
-        };
-        if let Some(why) = refused {
-            self.peers.disconnect(from, &why);
-        }
-    }
-
-    /// Handles a client's request. If the machine refuses it, the connection of that client is closed.
-    fn take_request(&mut self, from: NodeName, request: Request) {
-        let Some(engine) = &mut self.engine else { return };
-        let payload = Payload::request(request);
-        // The link to a client is never cut. The call only prints the request for `--debug`.
-        let _is_never_cut = self.peers.receive(self.clock.now(), from, &payload);
-        if let Err(error) = engine.take(AnyInput::Message { from, payload: &payload }) {
+    /// Handles a request or a message of the protocol. Without a machine it is lost, as if this server were not
+    /// running. If the machine refuses it, the sender is faulty: its connection is closed, and nothing else changes.
+    fn take_message(&mut self, from: NodeName, payload: &Payload) {
+        if let Some(engine) = &mut self.engine
+            && self.peers.receive(self.clock.now(), from, payload)
+            && let Err(error) = engine.take(AnyInput::Message { from, payload })
+        {
             self.peers.disconnect(from, &error.to_string());
         }
     }
@@ -331,7 +318,7 @@ impl RunningServer {
             program = recorder.record(program, None, protocol.name);
         }
         let is_founder = self.founders.as_ref().is_none_or(Founders::is_founder);
-        let opened = self.folder.open_log(&program)?;
+        let opened = self.folder.open_log()?;
         let has_log = !opened.records.is_empty();
         let incarnation = self.folder.incarnation(is_founder, has_log);
         let setup = Setup {
@@ -353,7 +340,7 @@ impl RunningServer {
 
     /// Stores what has changed in the machine, and tells the clients and the user.
     fn note_changes(&mut self) {
-        let changes = self.engine.as_mut().map(|engine| engine.shell.take_changes()).unwrap_or_default();
+        let changes = self.engine.as_mut().map(|engine| engine.shell.machine.take_changes()).unwrap_or_default();
         let before = std::mem::take(&mut self.state);
         self.state = StateChange {
             digest: changes.digest.or(before.digest),

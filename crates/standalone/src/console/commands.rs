@@ -56,20 +56,16 @@ pub enum ConsoleCommand {
 pub struct ConsoleReader {
     parser: LineParser<Arc<dyn Command>>,
     node: NodeName,
-    servers: BTreeSet<NodeName>,
+    servers: Vec<NodeName>,
     keys: UsedKeys,
 }
 
 impl ConsoleReader {
-    /// Returns the parser for the console of `node`, in a cluster of `servers`.
+    /// Returns the parser for the console of `node`, in a cluster of `servers`, which are in ascending order.
     #[must_use]
     pub fn new(node: NodeName, servers: &[NodeName]) -> Self {
-        Self {
-            parser: LineParser::for_console(&TABLE, node, servers),
-            node,
-            servers: servers.iter().copied().collect(),
-            keys: UsedKeys::default(),
-        }
+        let parser = LineParser::for_console(&TABLE, node, servers);
+        Self { parser, node, servers: servers.to_vec(), keys: UsedKeys::default() }
     }
 
     /// Adds the ports at which servers listen. A link can then also be named by a port.
@@ -169,10 +165,9 @@ impl ConsoleReader {
         if !statement.roles.is_empty() {
             return Err(refuse_roles(statement));
         }
-        let servers: Vec<_> = self.servers.iter().copied().collect();
         let mut others = BTreeSet::new();
         // Only a selection by role needs the current roles, and was refused above.
-        for (one, other) in links.directed(&servers, |_| Vec::new()) {
+        for (one, other) in links.directed(&self.servers, |_| Vec::new()) {
             if one != self.node && other != self.node {
                 let node = self.node;
                 let what = format!("can only change the links of {node}, not the link between {one} and {other}");

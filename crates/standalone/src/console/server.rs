@@ -8,7 +8,7 @@ use splitbrain_core::wire::control::{InspectOk, Part};
 use splitbrain_core::wire::printed::{self, CutDirection};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::StandaloneOptions;
-use splitbrain_realtime::server::{self, RunningServer, ServerHandle, ServerOptions};
+use splitbrain_realtime::server::{self, PeerLink, ServerHandle, ServerOptions};
 use splitbrain_sim::experiment::ShownState;
 
 use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
@@ -46,8 +46,8 @@ impl ConsoleNode for ServerConsole {
         let remarks = match command {
             ConsoleCommand::Fail => crash(),
             ConsoleCommand::Show(shown) => return self.show(shown).map(|shown| shown.map(|lines| lines.join("\n"))),
-            ConsoleCommand::Cut(others) => self.change(others, RunningServer::cut, "already cut")?,
-            ConsoleCommand::Mend(others) => self.change(others, RunningServer::mend, "not cut")?,
+            ConsoleCommand::Cut(others) => self.set_links(others, PeerLink::Cut)?,
+            ConsoleCommand::Mend(others) => self.set_links(others, PeerLink::Open)?,
             ConsoleCommand::Connect { but } => {
                 let cut = self.server.ask(move |server| server.connect(&but))?;
                 cut.into_iter().map(|other| format!("the link {} {other} stays cut", self.node)).collect()
@@ -90,18 +90,13 @@ impl ConsoleNode for ServerConsole {
 }
 
 impl ServerConsole {
-    /// Cuts or mends links. Returns a remark for each link that was already in that state; `already` describes the
-    /// state.
-    fn change(
-        &self,
-        others: BTreeSet<NodeName>,
-        change: fn(&mut RunningServer, NodeName) -> bool,
-        already: &str,
-    ) -> Option<Vec<String>> {
-        let unchanged = self
+    /// Cuts or restores links. Returns a remark for each link that was already in that state.
+    fn set_links(&self, others: BTreeSet<NodeName>, link: PeerLink) -> Option<Vec<String>> {
+        let unchanged: Vec<_> = self
             .server
-            .ask(move |server| others.into_iter().filter(|other| !change(server, *other)).collect::<Vec<_>>())?;
-        Some(unchanged.into_iter().map(|other| format!("the link {} {other} is {already}", self.node)).collect())
+            .ask(move |server| others.into_iter().filter(|other| !server.set_link(*other, link)).collect())?;
+        let state = if link == PeerLink::Cut { "already cut" } else { "not cut" };
+        Some(unchanged.into_iter().map(|other| format!("the link {} {other} is {state}", self.node)).collect())
     }
 
     /// Returns the lines that show a part of the server's state, or the reason if it has no such part. Returns `None`

@@ -77,7 +77,7 @@ fn begin(node: NodeName, cluster: ClusterAddresses, protocol: &'static Protocol)
         timeout: None,
     };
     spawn_local(async move {
-        if let Err(error) = run_here(options, remarks, commands).await {
+        if let Err(error) = run_here(options, remarks, Box::new(|_| {}), commands).await {
             eprintln!("load: {}: {error}", node.in_words());
         }
     });

@@ -610,7 +610,7 @@ fn refused(records: &[Vec<u8>]) -> String {
 impl GossipServer {
     /// Returns everything that distinguishes two servers, except for their incarnation.
     fn shown(&self) -> String {
-        let Self { name, incarnation: _, neighbours, clock, replica, answered, stabilization: _ } = self;
+        let Self { name, incarnation: _, servers, clock, replica, answered, stabilization: _ } = self;
         let mut chain = Vec::new();
         while let Some(piece) = replica
             .inspect(&Inspect { msg_id: 1, part: Part::Chain, skip: chain.len() as u64 })
@@ -620,7 +620,7 @@ impl GossipServer {
         {
             chain.extend(piece);
         }
-        format!("{name} {neighbours:?} {clock} {:?} {chain:?} {answered:?}", replica.pieces())
+        format!("{name} {servers:?} {clock} {:?} {chain:?} {answered:?}", replica.pieces())
     }
 }
 

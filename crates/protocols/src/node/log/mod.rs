@@ -112,22 +112,13 @@ pub enum LogProblem {
     Unknown,
 }
 
-/// The options with which a log is opened.
-pub struct OpenMode<'o> {
-    /// The node that opens the log.
-    pub owner: &'o LogOwner,
-    /// Whether the disk has space.
-    pub room: DiskSpace,
-    /// The name of the log in errors.
-    pub place: String,
-}
-
 /// An open log.
 pub struct Log {
     medium: Box<dyn Medium>,
-    place: String,
-    file: FileName,
-    room: DiskSpace,
+    /// The name of the log in errors.
+    pub(super) place: String,
+    /// While the disk is full, appends fail.
+    pub(super) space: DiskSpace,
     /// The sequence number of the next frame.
     frames: u64,
     /// The length of the log, in bytes.
@@ -151,14 +142,13 @@ pub struct OpenedLog {
 }
 
 impl Log {
-    /// Opens a log. An empty one becomes the log of the node that opens it.
+    /// Opens a log, which errors call `place`. An empty one becomes the log of the node that opens it.
     ///
     /// # Errors
     /// The log is corrupt, belongs to another node, or cannot be read.
-    pub fn open(medium: Box<dyn Medium>, opening: OpenMode<'_>) -> Result<OpenedLog, LogError> {
-        let OpenMode { owner, room, place } = opening;
-        let (file, records, frame) = (FileName::log(), Vec::new(), Vec::new());
-        let mut log = Self { medium, place, file, room, frames: 0, length: 0, records, founding: None, frame };
+    pub fn open(medium: Box<dyn Medium>, place: String, owner: &LogOwner) -> Result<OpenedLog, LogError> {
+        let (space, records, frame) = (DiskSpace::Space, Vec::new(), Vec::new());
+        let mut log = Self { medium, place, space, frames: 0, length: 0, records, founding: None, frame };
         match log.recover(owner) {
             Ok((records, cut)) => Ok(OpenedLog { log, records, cut }),
             Err(problem) => Err(LogError { place: log.place, problem }),
@@ -191,13 +181,7 @@ impl Log {
         }
         let attempt = "remove a torn write from";
         self.medium.truncate(self.length).map_err(|source| LogProblem::Unwritable { attempt, source })?;
-        Ok((records, Some(DiskOutput::Truncate { file: self.file.clone(), length: self.length })))
-    }
-
-    /// Returns the name of the log in errors.
-    #[must_use]
-    pub fn place(&self) -> &str {
-        &self.place
+        Ok((records, Some(DiskOutput::Truncate { file: FileName::log(), length: self.length })))
     }
 
     /// Adds a record to the next frame.
@@ -217,7 +201,7 @@ impl Log {
         self.records.splice(0..0, self.founding.take());
         self.frame.clear();
         frame::write(self.frames, &self.records, &mut self.frame);
-        let result = match self.room {
+        let result = match self.space {
             DiskSpace::Space => self.medium.append(&self.frame),
             DiskSpace::Full => Err(io::Error::from(io::ErrorKind::StorageFull)),
         };
@@ -225,13 +209,7 @@ impl Log {
         self.records.clear();
         self.frames += 1;
         self.length += self.frame.len() as u64;
-        Ok(Some(DiskOutput::Append { file: self.file.clone(), length: self.length }))
-    }
-
-    /// Returns the output that asks for a sync of everything that was appended.
-    #[must_use]
-    pub fn sync_output(&self) -> DiskOutput {
-        DiskOutput::Sync { file: self.file.clone() }
+        Ok(Some(DiskOutput::Append { file: FileName::log(), length: self.length }))
     }
 
     /// Syncs the file to the disk. Only nodes in real time do this themselves.
@@ -240,11 +218,6 @@ impl Log {
     /// The disk failed. The node must stop, because it is unknown what is on the disk.
     pub fn sync(&mut self) -> Result<(), LogError> {
         self.medium.sync().map_err(|source| self.failed("sync", source))
-    }
-
-    /// Sets whether the disk has space from now on.
-    pub fn set_room(&mut self, room: DiskSpace) {
-        self.room = room;
     }
 
     fn failed(&self, attempt: &'static str, source: io::Error) -> LogError {

@@ -208,10 +208,9 @@ fn preamble_bytes(preamble: Preamble) -> [u8; USED_BYTES] {
 #[cfg(test)]
 mod tests {
     use splitbrain_core::base::NodeName;
-    use splitbrain_core::wire::disk::DiskSpace;
 
     use super::*;
-    use crate::node::log::{Log, LogError, LogOwner, OpenMode, OpenedLog, frame};
+    use crate::node::log::{Log, LogError, LogOwner, OpenedLog, frame};
 
     fn open(folder: &Path) -> SyncedLogFile {
         SyncedLogFile::open(Rc::new(LockedFolder::open(folder).unwrap()), "log").unwrap()
@@ -220,7 +219,7 @@ mod tests {
     fn open_log(folder: &Path) -> Result<OpenedLog, LogError> {
         let owner = LogOwner::new("raft", "main", NodeName::server(1));
         let place = "data/log".to_owned();
-        Log::open(Box::new(open(folder)), OpenMode { owner: &owner, room: DiskSpace::Space, place })
+        Log::open(Box::new(open(folder)), place, &owner)
     }
 
     /// Appends one frame with one record.

@@ -44,12 +44,12 @@ impl Disk {
     }
 
     fn open_as(&self, owner: &LogOwner) -> Result<OpenedLog, LogError> {
-        Log::open(self.medium(), OpenMode { owner, room: DiskSpace::Space, place: "data/log".to_owned() })
+        Log::open(self.medium(), "data/log".to_owned(), owner)
     }
 
     /// Starts a gossip server on this disk. Returns what it emits at its start, too.
     fn server(&self, room: DiskSpace) -> Result<(Shell, Vec<NodeOutput>), ShellError> {
-        let storage = Storage { medium: self.medium(), cluster: "main".to_owned(), place: "data/log".to_owned() };
+        let storage = Storage { medium: self.medium(), place: "data/log".to_owned() };
         let init = Init {
             msg_id: 1,
             node_id: SERVER,
@@ -89,7 +89,8 @@ fn put(shell: &mut Shell, number: u64, value: &str) -> Result<Vec<NodeOutput>, S
 }
 
 fn blocks(shell: &Shell) -> usize {
-    let answer = shell.inspect(&Inspect { msg_id: 1, part: Part::Chain, skip: 0 }).expect("a server has a chain");
+    let answer =
+        shell.machine.inspect(&Inspect { msg_id: 1, part: Part::Chain, skip: 0 }).expect("a server has a chain");
     answer.chain.expect("it was asked for").len()
 }
 
@@ -233,7 +234,7 @@ fn a_full_disk_refuses_appends_until_there_is_room_and_loses_nothing() {
     let (mut server, _) = disk.server(DiskSpace::Space).unwrap();
     put(&mut server, 1, "before").unwrap();
     let before = disk.bytes();
-    server.set_room(DiskSpace::Full);
+    server.set_space(DiskSpace::Full);
     let error = put(&mut server, 2, "refused").unwrap_err();
     insta::assert_snapshot!(error.to_string(), @"data/log: could not append to it: no storage space; nothing that was acknowledged is lost");
     assert!(disk.bytes() == before);

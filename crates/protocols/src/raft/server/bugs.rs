@@ -122,7 +122,7 @@ impl ServerBug<RaftServer> for RaftBug {
             }
             Input::Start { .. } if self == Self::ForgetsRequests && server.incarnation > Incarnation(0) => {
                 server.step(now, input, outputs)?;
-                server.log.blocks_mut().forget_requests();
+                server.log.blocks.forget_requests();
                 Ok(())
             }
             Input::Start { records } if self == Self::KeepsReplacedEntries => {
@@ -286,7 +286,7 @@ fn skip_read_confirmation(server: &mut RaftServer) {
 /// Asks for confirmations of reads before the leader has committed an entry of its own term.
 fn begin_reads_at_once(server: &mut RaftServer, outputs: &mut Outputs) {
     if let RaftRole::Leader(leader) = &mut server.role
-        && leader.confirmations.begin(server.log.blocks().decided())
+        && leader.confirmations.begin(server.log.blocks.decided())
     {
         leader.send_heartbeats(&server.log, outputs);
     }
@@ -316,7 +316,7 @@ fn deposes(message: &RaftMessage, server: &RaftServer) -> bool {
 }
 
 fn answer_uncommitted_puts(server: &RaftServer, outputs: &mut Outputs) {
-    let log = server.log.blocks();
+    let log = &server.log.blocks;
     for block in log.blocks_after(log.decided()) {
         if let Operation::Put { .. } = block.operation {
             respond(block.request, &OperationResult::Written, outputs);

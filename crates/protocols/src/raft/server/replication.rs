@@ -150,7 +150,7 @@ impl RaftServer {
 
     fn forward_again(&mut self, now: Time, outputs: &mut Outputs) {
         self.forwarded_at = now;
-        self.requests.forward_again(self.log.blocks(), self.role.leadership(self.leader), outputs);
+        self.requests.forward_again(&self.log.blocks, self.role.leadership(self.leader), outputs);
     }
 
     /// Asks another server for committed entries that this one lacks, if there is no leader to send them.

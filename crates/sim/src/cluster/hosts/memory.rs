@@ -10,7 +10,7 @@ use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::disk::FileName;
 use splitbrain_core::wire::envelope::{MASTER, StepHeader};
 use splitbrain_protocols::node::log::MemoryFolder;
-use splitbrain_protocols::node::{self, DEFAULT_CLUSTER, StepInput, StepOutput, SteppedNode, Storage};
+use splitbrain_protocols::node::{self, StepInput, StepOutput, SteppedNode, Storage};
 
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Host, LineCapture, NodeStart, Spawner};
@@ -34,7 +34,7 @@ impl Spawner for InMemory {
             (true, NodeFiles::Memory(directory)) => {
                 let place = FileName::log().to_string();
                 let medium = Box::new(directory.file(&place));
-                Some(Storage { medium, cluster: DEFAULT_CLUSTER.to_owned(), place })
+                Some(Storage { medium, place })
             }
             (true, NodeFiles::Folder(_)) | (false, _) => None,
         };
