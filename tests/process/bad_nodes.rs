@@ -8,6 +8,8 @@ use std::fs;
 use std::process::Output;
 use std::thread;
 
+use nix::sys::signal::{SigSet, SigmaskHow};
+use splitbrain_container::END;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
@@ -573,6 +575,19 @@ fn a_killed_master_leaves_no_node_behind() {
     for role in ["server", "guard"] {
         assert_eq!(processes_with(&["--parent", &parent.to_string(), role]).len(), 1, "{role}");
     }
+    kill(parent, "KILL");
+    assert_eq!(run.end().status.code(), None);
+    wait_until("no process is left", || !is_anything_left(parent, &case.mark()));
+}
+
+#[test]
+fn a_guard_does_not_inherit_blocked_signals() {
+    let case = Case { node: "mute", ..Case::default() };
+    let mask = SigSet::from(END).thread_swap_mask(SigmaskHow::SIG_BLOCK).unwrap();
+    let run = case.start();
+    mask.thread_set_mask().unwrap();
+    let parent = run.process();
+    wait_until("the node runs", || processes_with(&[&case.mark()]).iter().any(|words| words[0] == "sh"));
     kill(parent, "KILL");
     assert_eq!(run.end().status.code(), None);
     wait_until("no process is left", || !is_anything_left(parent, &case.mark()));

@@ -22,7 +22,7 @@ use std::process::{Command, ExitCode, ExitStatus, exit};
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::personality::{self, Persona};
 use nix::sys::prctl::{set_dumpable, set_thp_disable};
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::{Pid, dup2_stdin, dup2_stdout, setpgid};
 use rustix::process::WaitOptions;
@@ -107,6 +107,8 @@ fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
     adopt_orphans()?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
+    // The mask is inherited from whoever has started the master, and would hide these signals.
+    SigSet::empty().thread_set_mask()?;
     follow(master, END)?;
     let group = start()?;
     let watched = watch(Pid::from_raw(master_thread), group, &mut signals);
