@@ -2,6 +2,7 @@
 //! --parent PROCESS …`.
 
 use std::ffi::{CString, OsStr};
+use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
@@ -43,4 +44,14 @@ pub(super) fn own_command(parent: u32) -> Command {
     let mut command = node_command("/proc/self/exe", parent);
     command.arg0(std::env::args_os().next().unwrap_or_default());
     command
+}
+
+/// Returns the command for a program and its arguments.
+///
+/// # Errors
+/// `words` is empty.
+pub fn program_command(words: &[String]) -> io::Result<Command> {
+    let mut command = Command::new(words.first().ok_or_else(|| io::Error::other("no program to run"))?);
+    command.args(&words[1..]);
+    Ok(command)
 }

@@ -1,7 +1,7 @@
 //! Passes a configuration to a helper process, as the first bytes of its standard input.
 //!
 //! Unlike an argument, it may have any size. Each helper of a chain reads exactly its own bytes, so it leaves the next
-//! helper its configuration, and a program only its input.
+//! helper its configuration, and a program only its input. Processes that need just a few short values get arguments.
 
 use std::ffi::OsString;
 use std::fs::File;

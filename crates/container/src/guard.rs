@@ -13,19 +13,19 @@
 //! the master adopts the other processes.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Command, ExitCode, ExitStatus, exit};
+use std::process::{ExitCode, ExitStatus, exit};
 
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::personality::{self, Persona};
-use nix::sys::prctl::{set_dumpable, set_thp_disable};
+use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_thp_disable};
 use nix::sys::signal::{SigSet, Signal, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::sys::wait::{Id, WaitStatus, waitid};
 use nix::unistd::{Pid, dup2_stdin, dup2_stdout, setpgid};
-use rustix::process::WaitOptions;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -34,8 +34,9 @@ use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::namespaces::{MountConfig, NetworkPlace, enter_private_folders, start_in_namespaces};
-use crate::process_tree::{adopt_orphans, end_children, exit_status, follow, follow_parent, reap_all_but};
+use crate::command::program_command;
+use crate::namespaces::{NodeNamespaces, enter_private_folders, start_with_device};
+use crate::process_tree::{PEEK, end_children, exit_status, follow, follow_parent, reap_all_but};
 
 /// The signal that ends a guard and all processes below it. It comes from the master, or from the kernel when the
 /// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
@@ -54,8 +55,8 @@ pub struct GuardConfig {
     pub master_thread: i32,
     /// What it starts.
     pub guarded: Guarded,
-    /// The private directories that it enters first.
-    pub mounts: Option<MountConfig>,
+    /// The namespaces that it creates for that.
+    pub namespaces: Option<NodeNamespaces>,
 }
 
 /// What a guard starts.
@@ -63,7 +64,8 @@ pub struct GuardConfig {
 pub enum Guarded {
     /// A program under test, which keeps only [`SERVER_CAPABILITIES`].
     Program,
-    /// A supervisor or a sandbox. It needs more capabilities, and drops them for the program that it starts.
+    /// A supervisor, a sandbox or the first process of a PID namespace. It needs more capabilities, and drops them for
+    /// the program that it starts.
     Helper,
     /// The sandbox of a build: a helper whose standard input is `/dev/null`.
     Build,
@@ -83,39 +85,27 @@ enum WatchEnd {
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
 pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
-    if let Some(mounts) = &config.mounts
-        && !enter_private_folders(mounts)?
+    if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
+        && !enter_private_folders(namespaces)?
     {
         // The master has the reason, and starts another guard. The log of the node is no place for it.
         return Ok(ExitCode::FAILURE);
     }
-    guard_over(master, config.master_thread, || start(config.guarded, words))
-}
-
-/// Runs a program in a network namespace of its own, and guards it as [`guard`] does.
-///
-/// # Errors
-/// See [`guard`]; the kernel may also refuse to make namespaces.
-pub fn guard_with_network(master: i32, place: &NetworkPlace, words: &[String]) -> io::Result<ExitCode> {
-    guard_over(master, master, || {
-        let first = start_in_namespaces(place, words)?;
-        Ok(Pid::from_raw(i32::try_from(first.id()).expect("a process id")))
-    })
-}
-
-fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Result<Pid>) -> io::Result<ExitCode> {
-    adopt_orphans()?;
+    set_child_subreaper(true)?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
     // The mask is inherited from whoever has started the master, and would hide these signals.
     SigSet::empty().thread_set_mask()?;
     follow(master, END)?;
-    let group = start()?;
-    let watched = watch(Pid::from_raw(master_thread), group, &mut signals);
+    let group = match &config.namespaces {
+        Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => start_with_device(namespaces, device, words)?,
+        _ => start(config.guarded, words)?,
+    };
+    let watched = watch(Pid::from_raw(config.master_thread), group, &mut signals);
     // The program is not reaped yet, so this pid still names its process group and no other. An error is ignored:
     // `end_children` kills what is left.
     let _ = killpg(group, Signal::SIGKILL);
-    let status = exit_status(group, WaitOptions::empty());
+    let status = exit_status(group);
     end_children(&BTreeSet::new());
     match watched {
         WatchEnd::Program => Ok(status?.map_or(ExitCode::FAILURE, end_like)),
@@ -129,18 +119,10 @@ fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
 fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
-    let process = match fork()? {
-        ForkResult::Child => {
-            let ready = follow_parent(guard).and_then(|()| Ok(setpgid(Pid::from_raw(0), Pid::from_raw(0))?));
-            let ready = ready.and_then(|()| match guarded {
-                Guarded::Program => keep_capabilities(SERVER_CAPABILITIES),
-                Guarded::Helper => Ok(()),
-                Guarded::Build => Ok(dup2_stdin(&null)?),
-            });
-            eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
-            exit(1)
-        }
-        ForkResult::Parent { child } => child,
+    let ForkResult::Parent { child: process } = fork()? else {
+        let Err(error) = become_program(guard, guarded, words, &null);
+        eprintln!("{error}");
+        exit(1)
     };
     // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
     // sends signals to it. The slower one of them may fail.
@@ -165,18 +147,21 @@ pub fn not_started(program: &str, error: &io::Error) -> io::Error {
 }
 
 /// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
-fn exec(words: &[String]) -> io::Error {
-    match words.split_first() {
-        Some((name, arguments)) => {
-            // Some languages order sets by the addresses of their elements. With fixed addresses their programs behave
-            // alike in every run. If the kernel refuses that, their runs may differ.
-            let _ = personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
-            // The allocator of the master refuses huge pages for its process, and programs inherit that.
-            let _ = set_thp_disable(false);
-            not_started(name, &Command::new(name).args(arguments).exec())
-        }
-        None => io::Error::new(io::ErrorKind::InvalidInput, "no program to run"),
+fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -> io::Result<Infallible> {
+    follow_parent(guard)?;
+    setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
+    match guarded {
+        Guarded::Program => keep_capabilities(SERVER_CAPABILITIES)?,
+        Guarded::Helper => {}
+        Guarded::Build => dup2_stdin(null)?,
     }
+    // Some languages order sets by the addresses of their elements. With fixed addresses their programs behave
+    // alike in every run. If the kernel refuses that, their runs may differ.
+    let _ = personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
+    // The allocator of the master refuses huge pages for its process, and programs inherit that.
+    let _ = set_thp_disable(false);
+    let error = program_command(words)?.exec();
+    Err(not_started(&words[0], &error))
 }
 
 /// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard
@@ -192,25 +177,17 @@ fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
             }
             SIGCHLD => {
                 reap_all_but(group);
-                if has_ended(group) {
+                // nix returns an error for a child that was killed by a signal which it cannot name.
+                if waitid(Id::Pid(group), PEEK) != Ok(WaitStatus::StillAlive) {
                     return WatchEnd::Program;
                 }
             }
-            SIGTERM => {
-                let _ = killpg(group, Signal::SIGTERM);
-            }
+            SIGTERM => drop(killpg(group, Signal::SIGTERM)),
             // The guard handles one more signal, [`END`].
             _ => return WatchEnd::End,
         }
     }
     WatchEnd::End
-}
-
-/// Returns whether this child has ended, without reaping it.
-fn has_ended(child: Pid) -> bool {
-    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    // nix returns an error for a child that was killed by a signal which nix cannot name, such as a real-time signal.
-    waitid(Id::Pid(child), peek) != Ok(WaitStatus::StillAlive)
 }
 
 /// Ends this process by the signal that killed the program, or returns the program's exit code.

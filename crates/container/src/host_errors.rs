@@ -28,11 +28,13 @@ pub fn is_refusal(error: &io::Error) -> bool {
 }
 
 /// Returns a function that adds to an error which step of isolation has failed.
-pub(super) fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn while_trying<E: Into<io::Error>>(what: &'static str) -> impl Fn(E) -> io::Error {
     const EXHAUSTED: [i32; 6] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE, libc::EAGAIN];
-    move |error| match error.raw_os_error() {
-        Some(errno) if EXHAUSTED.contains(&errno) => io::Error::new(error.kind(), format!("could not {what}: {error}")),
-        _ => refusal(format!("the kernel refused to {what}: {error}")),
+    move |error| match error.into() {
+        error if error.raw_os_error().is_some_and(|errno| EXHAUSTED.contains(&errno)) => {
+            io::Error::new(error.kind(), format!("could not {what}: {error}"))
+        }
+        error => refusal(format!("the kernel refused to {what}: {error}")),
     }
 }
 

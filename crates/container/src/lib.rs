@@ -33,13 +33,16 @@ mod supervisor_config;
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use command::{
     SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, name_this_process, node_command,
+    program_command,
 };
 pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
-pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, guard_with_network, not_started};
+pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, not_started};
 pub use host_errors::{full_file_system, is_refusal, refusal};
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
-pub use namespaces::{MountConfig, NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces};
+pub use namespaces::{
+    DeviceConfig, NodeNamespaces, REFUSED, WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces,
+};
 pub use node_user::NodeUser;
 pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, leads_to_machine};
 pub use process_tree::{Orphans, follow_parent};

@@ -22,10 +22,10 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, wait, waitid, waitpid};
-use nix::unistd::{dup2_stdin, getpgid};
+use nix::unistd::{Pid, dup2_stdin, getpgid};
 use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change};
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, send, socket_with};
-use rustix::process::{Pid, PidfdFlags, getegid, geteuid, pidfd_open};
+use rustix::process::{PidfdFlags, getegid, geteuid, pidfd_open};
 use rustix::system::sethostname;
 use rustix::thread::{
     CapabilitySet, ThreadNameSpaceType, capabilities, configure_capability_in_ambient_set,
@@ -37,14 +37,15 @@ use splitbrain_core::wire::supervisor::crash_signal;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
-use crate::command::own_command;
+use crate::command::{own_command, program_command};
 use crate::config::RawPath;
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::host_errors::{is_refusal, refusal, while_trying};
 use crate::node_user::NodeUser;
 use crate::private_folders::mount_private_folders;
-use crate::relay::{RelayHandle, RelayRoute};
+use crate::process_tree::PEEK;
+use crate::relay::{RelayRoute, open_routes, start_relay};
 use crate::socket_filter::restrict_socket_families;
 
 /// The name of the network device in each node's network namespace.
@@ -61,34 +62,45 @@ const WITHOUT_NETWORK: CloneFlags =
 /// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
 pub const REFUSED: u8 = 0;
 
-/// The namespaces in which a program runs: its name, address and directories.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct NetworkPlace {
+/// The namespaces of a node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NodeNamespaces {
     /// The host name, which is the name of the node.
     pub name: String,
+    /// The directories that stay shared with the user and with other nodes, even below a private directory.
+    pub shared: Vec<RawPath>,
+    /// In virtual time, the directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
+    pub nodes: Option<RawPath>,
+    /// In virtual time, the user that the script has named.
+    pub user: Option<String>,
+    /// In real time, the network device. With it the node also has network and PID namespaces.
+    pub device: Option<DeviceConfig>,
+}
+
+/// The network of a node in real time.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DeviceConfig {
     /// The address of the node.
     pub address: Ipv4Addr,
     /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Next to it are
     /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
     pub hosts: RawPath,
-    /// The directories that the node shares with the user and with other nodes, also if they are below a private
-    /// directory.
-    pub shared: Vec<RawPath>,
     /// The services outside of the run that the node may reach.
     pub outside: Vec<RelayRoute>,
 }
 
-/// The private directories of a node in virtual time.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct MountConfig {
-    /// The host name, which is the name of the node.
-    pub name: String,
-    /// The directories that stay shared with the user and with other nodes, as absolute paths.
-    pub shared: Vec<RawPath>,
-    /// The directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
-    pub nodes: RawPath,
-    /// The user that the script has named.
-    pub user: Option<String>,
+impl NodeNamespaces {
+    /// Sets the host name, directories and user in the new namespaces of this process. Returns the private directories.
+    fn set_up(&self, kept_tmp: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
+        sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))?;
+        let user = self.user.as_deref().map(|name| NodeUser { name });
+        let directories = mount_private_folders(kept_tmp, &self.shared, self.nodes.as_ref(), user)
+            .map_err(while_trying("mount private directories"))?;
+        if let Some(user) = user {
+            become_user(user)?;
+        }
+        Ok(directories)
+    }
 }
 
 /// Starts a program in namespaces of its own. Without `words`, only the first process of the namespaces runs there.
@@ -99,14 +111,15 @@ pub struct MountConfig {
 ///
 /// # Errors
 /// The kernel refuses something. The master gets the text of the error in place of the answer.
-pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io::Result<Child> {
+pub(super) fn start_with_device(node: &NodeNamespaces, config: &DeviceConfig, words: &[String]) -> io::Result<Pid> {
     let mut master = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
     // The relay starts before the namespaces are made, so it stays in the network of the host.
-    let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
+    let relay = if config.outside.is_empty() { None } else { Some(start_relay(&config.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
-    let started = make_namespaces(place, kept.pop()).and_then(|(device, directories)| {
+    let started = make_namespaces(node, config, kept.pop()).and_then(|directories| {
+        let device = create_device(config.address)?;
         if let Some(relay) = &relay {
-            relay.open().map_err(while_trying("set up forwarding to `outside` services"))?;
+            open_routes(relay, &config.outside).map_err(while_trying("set up forwarding to `outside` services"))?;
         }
         let (first, to_first) = start_first_process(words)?;
         Ok((device, directories, first, to_first))
@@ -117,10 +130,10 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
             send_descriptors(&master, &files, first.id().to_string().as_bytes())?;
             // The first process tells the master how the program has ended, and not before the master has the device.
             send_descriptors(&to_first, &[master.as_fd()], b"-")?;
-            // The relay ends when its handle is dropped. Without a drop it ends with this process, whose sockets the
+            // The relay ends when its socket is dropped. Without a drop it ends with this process, whose sockets the
             // kernel closes.
             std::mem::forget(relay);
-            Ok(first)
+            Ok(Pid::from_raw(first.id().cast_signed()))
         }
         Err(error) => {
             let mark: &[u8] = if is_refusal(&error) { &[REFUSED] } else { &[] };
@@ -130,9 +143,8 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
     }
 }
 
-/// Moves this process into new namespaces, and sets up their directories, host name and network. Returns the network
-/// device and the private directories.
-fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(SyncDevice, [OwnedFd; 3])> {
+/// Moves this process into new namespaces, with an empty network. Returns the private directories.
+fn make_namespaces(node: &NodeNamespaces, config: &DeviceConfig, kept: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
     enter_new_namespaces(WITHOUT_NETWORK | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID)?;
     // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do
     // anyway.
@@ -143,27 +155,28 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
         let group = getegid().as_raw();
         let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
     }
-    mount_bind(&*place.hosts, "/etc/hosts")
-        .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
-    let directories =
-        mount_private_folders(kept, &place.shared, None, None).map_err(while_trying("mount private directories"))?;
+    mount_bind(&*config.hosts, "/etc/hosts").map_err(while_trying("mount a file over /etc/hosts"))?;
+    let directories = node.set_up(kept)?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
-        cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
+        cover(&Path::new("/etc").join(name), &config.hosts.with_file_name(name))
             .map_err(while_trying("mount files over those in /etc"))?;
     }
-    sethostname(place.name.as_bytes()).map_err(|error| while_trying("set the hostname")(error.into()))?;
+    Ok(directories)
+}
+
+fn create_device(address: Ipv4Addr) -> io::Result<SyncDevice> {
     start_loopback().map_err(while_trying("bring up the loopback device"))?;
     let device = DeviceBuilder::new()
         .name(DEVICE)
-        .ipv4(place.address, PREFIX_LENGTH, None)
+        .ipv4(address, PREFIX_LENGTH, None)
         .mtu(MTU)
         // The kernel passes many packets of one connection on as one large packet.
         .offload(true)
         .build_sync()
         .map_err(while_trying("create a network device (/dev/net/tun)"))?;
     // An error is ignored: a machine without IPv6 has programs that do without it.
-    let _ = device.add_address_v6(ipv6_of(place.address), PREFIX_LENGTH_V6);
-    Ok((device, directories))
+    let _ = device.add_address_v6(ipv6_of(address), PREFIX_LENGTH_V6);
+    Ok(device)
 }
 
 /// Lets programs find `file` at `path`, if the host has a file there. That may be a link into `/run`, where a node has
@@ -191,11 +204,11 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     }
     create_namespaces(kinds)?;
     if !is_root {
-        keep_ids(user, group)?;
+        map_ids(user, group, user, group)?;
     }
     // Mounts that follow must not appear in the mount namespace of the host.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
-    mount_change("/", private).map_err(|error| while_trying("make the mounts private")(error.into()))
+    mount_change("/", private).map_err(while_trying("make the mounts private"))
 }
 
 /// Makes this process the user. It may have a single thread only, and can no longer mount afterwards.
@@ -212,17 +225,12 @@ fn create_namespaces(kinds: CloneFlags) -> io::Result<()> {
         Errno::ENOSPC => {
             refusal("the kernel refused to create namespaces: a limit in /proc/sys/user was reached".to_owned())
         }
-        error => while_trying("create namespaces")(error.into()),
+        error => while_trying("create namespaces")(error),
     })
 }
 
-/// Maps the user and the group that this process had outside of its new user namespace to themselves.
-pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
-    map_ids(user, group, user, group)
-}
-
 /// Gives this process a uid and a gid in its new user namespace, in place of those that it had outside.
-fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) -> io::Result<()> {
+pub(super) fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) -> io::Result<()> {
     let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("create a user namespace"));
     // The kernel accepts the map of groups only after `setgroups` is denied.
     map("/proc/self/setgroups", "deny".to_owned())?;
@@ -242,24 +250,16 @@ fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) -> io::Resu
 ///
 /// # Errors
 /// The master is gone.
-pub(super) fn enter_private_folders(config: &MountConfig) -> io::Result<bool> {
-    let MountConfig { name, shared, nodes, user } = config;
-    let user = user.as_deref().map(|name| NodeUser { name });
+pub(super) fn enter_private_folders(node: &NodeNamespaces) -> io::Result<bool> {
     let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let (_, mut files) = receive_descriptors(&master, &mut [0])?;
     dup2_stdin(files.pop().ok_or_else(|| io::Error::other("`master` did not send a pipe"))?)?;
     let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
-        sethostname(name.as_bytes()).map_err(|error| while_trying("set the hostname")(error.into()))?;
         if !geteuid().is_root() {
             // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
             limit_bounding_set(SERVER_CAPABILITIES)?;
         }
-        let directories = mount_private_folders(files.pop(), shared, Some(nodes), user)
-            .map_err(while_trying("mount private directories"))?;
-        if let Some(user) = user {
-            become_user(user)?;
-        }
-        Ok(directories)
+        node.set_up(files.pop())
     });
     match &entered {
         Ok(directories) => send_descriptors(&master, &directories.each_ref().map(AsFd::as_fd), b"-")?,
@@ -306,9 +306,7 @@ fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
         return Ok((first, ours));
     }
     // The process could not mount it. It says why, and ends.
-    let mut why = String::new();
-    ours.read_to_string(&mut why)?;
-    Err(refusal(why))
+    Err(refusal(io::read_to_string(ours)?))
 }
 
 /// What the first process of a node sends when `/proc` is mounted.
@@ -358,7 +356,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     // The `/proc` of the host shows the processes of another namespace.
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     if let Err(error) = mount("proc", "/proc", "proc", flags, None) {
-        let error = while_trying("mount /proc")(error.into());
+        let error = while_trying("mount /proc")(error);
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
@@ -374,7 +372,8 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let status = loop {
         match wait()? {
             WaitStatus::Exited(child, code) if child.as_raw() == program => {
-                if code == 0 && has_children() {
+                // Processes that have lost their parent become children of the first one.
+                if code == 0 && waitid(Id::All, PEEK).is_ok() {
                     eprintln!("{WENT_INTO_BACKGROUND}");
                 }
                 break code << 8;
@@ -410,8 +409,7 @@ fn report_orphan_crash(master: &mut UnixStream) -> io::Result<()> {
 
 /// Reaps the processes of a namespace that have lost their parent, until this process is killed.
 fn reap_orphans() -> io::Result<ExitCode> {
-    let mut ends = SigSet::empty();
-    ends.add(Signal::SIGCHLD);
+    let ends = SigSet::from(Signal::SIGCHLD);
     ends.thread_block()?;
     loop {
         while waitpid(None, Some(WaitPidFlag::WNOHANG)).is_ok_and(|status| status != WaitStatus::StillAlive) {}
@@ -422,11 +420,6 @@ fn reap_orphans() -> io::Result<ExitCode> {
 /// What the log says of a program that exits with 0, and leaves processes.
 pub const WENT_INTO_BACKGROUND: &str =
     "The program has ended, and has left processes. Did it go into the background? Start it in the foreground.";
-
-/// Returns whether this process has children. Processes that have lost their parent become children of the first one.
-fn has_children() -> bool {
-    waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
-}
 
 /// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network
 /// namespace.
@@ -441,7 +434,7 @@ fn confine_to_node() -> io::Result<()> {
 /// # Errors
 /// The node is gone, or the command cannot be started.
 pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Result<ExitCode> {
-    let first = Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this pid"))?;
+    let first = rustix::process::Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this pid"))?;
     // The descriptor keeps naming this process, even if its pid is used again.
     let first = pidfd_open(first, PidfdFlags::empty())?;
     let mut kinds = ThreadNameSpaceType::NETWORK
@@ -455,11 +448,10 @@ pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Res
     move_into_thread_name_spaces(first.as_fd(), kinds)?;
     env::set_current_dir(folder)?;
     confine_to_node()?;
-    let (program, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
     // A process does not enter a PID namespace itself; only its children do. So the command is a child, and this
     // process waits for it.
-    let status = Command::new(program).args(arguments).stdin(Stdio::null()).status();
-    let status = status.map_err(|error| not_started(program, &error))?;
+    let status = program_command(words)?.stdin(Stdio::null()).status();
+    let status = status.map_err(|error| not_started(&words[0], &error))?;
     // Like a shell: 128 plus the signal that killed the command.
     let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(1);
     Ok(ExitCode::from(u8::try_from(code).unwrap_or(1)))

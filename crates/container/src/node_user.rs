@@ -37,16 +37,13 @@ impl NodeUser<'_> {
     #[must_use]
     pub fn passwd(&self) -> String {
         let home = |id| if id == self.id() { HOME_FOLDER } else { "/nonexistent" };
-        self.accounts()
-            .map(|(name, id)| format!("{name}:x:{id}:{id}:{name}:{}:/bin/sh\n", home(id)))
-            .collect::<Vec<_>>()
-            .concat()
+        self.accounts().map(|(name, id)| format!("{name}:x:{id}:{id}:{name}:{}:/bin/sh\n", home(id))).collect()
     }
 
     /// Returns the content of `/etc/group`.
     #[must_use]
     pub fn group(&self) -> String {
-        self.accounts().map(|(name, id)| format!("{name}:x:{id}:\n")).collect::<Vec<_>>().concat()
+        self.accounts().map(|(name, id)| format!("{name}:x:{id}:\n")).collect()
     }
 
     fn accounts(&self) -> impl Iterator<Item = (&str, u32)> {

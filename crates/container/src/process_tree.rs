@@ -22,6 +22,9 @@ use splitbrain_core::base::SystemError;
 /// The largest number of scans for children. Each scan finds processes whose parents were killed after the scan before.
 const ROUNDS: usize = 1_000;
 
+/// Makes `waitid` report a child that has ended, without blocking or reaping.
+pub(super) const PEEK: WaitPidFlag = WaitPidFlag::WEXITED.union(WaitPidFlag::WNOHANG).union(WaitPidFlag::WNOWAIT);
+
 /// Makes the kernel kill this process when the thread that started it ends, for whatever reason.
 ///
 /// # Errors
@@ -58,7 +61,7 @@ impl Orphans {
     /// The kernel refuses.
     pub fn adopt() -> Result<Self, SystemError> {
         let refused = SystemError::while_trying(|| "become a subreaper for orphaned processes".to_owned());
-        adopt_orphans().map_err(refused)?;
+        set_child_subreaper(true).map_err(io::Error::from).map_err(refused)?;
         // The test without children is cheap, and the scan may read all of /proc.
         let not_ours = if is_childless() { BTreeSet::new() } else { children().collect() };
         Ok(Self { not_ours })
@@ -69,11 +72,6 @@ impl Drop for Orphans {
     fn drop(&mut self) {
         end_children(&self.not_ours);
     }
-}
-
-/// Makes this process a subreaper: the parent of every process below it that loses its own from now on.
-pub(super) fn adopt_orphans() -> io::Result<()> {
-    Ok(set_child_subreaper(true)?)
 }
 
 /// Kills and reaps all children except `spared`, and then the children that it adopts because of that, until none is
@@ -103,8 +101,7 @@ pub(super) fn end_children(spared: &BTreeSet<i32>) {
 
 /// Reaps the children that have ended, except `child`, whose pid stays its own until it is reaped.
 pub(super) fn reap_all_but(child: Pid) {
-    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    while let Some(ended) = waitid(Id::All, peek).ok().and_then(|status| status.pid()) {
+    while let Some(ended) = waitid(Id::All, PEEK).ok().and_then(|status| status.pid()) {
         // `waitid` would return `child` again and again. Others behind it are reaped at the end of the guard.
         if ended == child || waitpid(ended, Some(WaitPidFlag::WNOHANG)).is_err() {
             return;
@@ -112,17 +109,16 @@ pub(super) fn reap_all_but(child: Pid) {
     }
 }
 
-/// Reaps this child if it has ended, and returns its exit status. rustix is used because nix cannot represent every
+/// Waits until this child has ended, and returns its exit status. rustix is used because nix cannot represent every
 /// signal that may kill a child.
-pub(super) fn exit_status(child: Pid, options: WaitOptions) -> io::Result<Option<ExitStatus>> {
-    let ended = rustix::process::waitpid(rustix::process::Pid::from_raw(child.as_raw()), options)?;
+pub(super) fn exit_status(child: Pid) -> io::Result<Option<ExitStatus>> {
+    let ended = rustix::process::waitpid(rustix::process::Pid::from_raw(child.as_raw()), WaitOptions::empty())?;
     Ok(ended.map(|(_, status)| ExitStatus::from_raw(status.as_raw())))
 }
 
 /// Returns whether this process has no children. This is the usual case, and spares the scan of all processes.
 fn is_childless() -> bool {
-    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    waitid(Id::All, peek) == Err(Errno::ECHILD)
+    waitid(Id::All, PEEK) == Err(Errno::ECHILD)
 }
 
 /// Returns the processes whose parent is this one, in ascending order.

@@ -31,31 +31,21 @@ pub struct RelayRoute {
     pub to: (String, u16),
 }
 
-/// The guard's connection to a relay. The relay ends when this is dropped.
-pub(super) struct RelayHandle {
-    socket: UnixStream,
-    routes: Vec<RelayRoute>,
+/// Starts a relay in the current network namespace of this process. It ends when the returned socket is closed.
+pub(super) fn start_relay(routes: &[RelayRoute]) -> io::Result<UnixStream> {
+    let (mut socket, theirs) = UnixStream::pair()?;
+    let mut command = own_command(std::process::id());
+    command.arg("relay").stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
+    socket.write_all(encode_config(&routes).as_bytes())?;
+    Ok(socket)
 }
 
-impl RelayHandle {
-    /// Starts a relay in the current network namespace of this process.
-    pub fn start(routes: &[RelayRoute]) -> io::Result<Self> {
-        let (socket, theirs) = UnixStream::pair()?;
-        let mut command = own_command(std::process::id());
-        command.arg("relay");
-        command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
-        (&socket).write_all(encode_config(&routes).as_bytes())?;
-        Ok(Self { socket, routes: routes.to_vec() })
+/// Opens the listening sockets in the current network namespace of this process, and sends them to the relay.
+pub(super) fn open_routes(relay: &UnixStream, routes: &[RelayRoute]) -> io::Result<()> {
+    for route in routes {
+        send_descriptors(relay, &[TcpListener::bind(route.from)?.as_fd()], &[0])?;
     }
-
-    /// Opens the listening sockets in the current network namespace of this process, and sends them to the relay.
-    pub fn open(&self) -> io::Result<()> {
-        for route in &self.routes {
-            let listener = TcpListener::bind(route.from)?;
-            send_descriptors(&self.socket, &[listener.as_fd()], &[0])?;
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Forwards connections on these routes until the guard ends.

@@ -50,10 +50,8 @@ pub struct NetworkConfig {
     pub project_directory: Option<RawPath>,
     /// The program's working directory, if that is not the master's.
     pub working_directory: Option<RawPath>,
-    /// The gateway or the commands by which requests of workloads reach the program, if there are any.
-    pub access: Option<Access>,
-    /// The adapters that requests start instead.
-    pub adapters: AdapterCommands,
+    /// How requests of workloads reach the program.
+    pub access: Option<Access<AdapterCommands>>,
 }
 
 /// The command line of the adapter for each server, by the server's name.

@@ -4,15 +4,16 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How requests of a workload reach a program that talks TCP.
+/// How requests of a workload reach a program that talks TCP. `A` describes the adapter: a script has one command line
+/// with placeholders, and a supervisor one for each server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Access {
+pub enum Access<A = Vec<String>> {
     /// By a gateway, which asks at this port.
     Gateway(Gateway, u16),
     /// By commands of the user's, which run at the server's node.
     Commands(ClientCommands),
-    /// By a long-lived user program for each client, which has this command line.
-    Adapter(Vec<String>),
+    /// By a long-lived user program for each client.
+    Adapter(A),
 }
 
 /// The field of a request that names its server, if the adapter runs at a client node.

@@ -12,9 +12,9 @@ use std::rc::{Rc, Weak};
 
 use nix::unistd::{Pid, gettid};
 use splitbrain_container::{
-    DiskConfig, FOLDER_OF_NODES, GuardConfig, Guarded, MountConfig, NetworkConfig, NodeUser, RawPath, SMALL_ALLOCATOR,
-    SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
-    send_descriptors,
+    DiskConfig, FOLDER_OF_NODES, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
+    SMALL_ALLOCATOR, SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors,
+    send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
@@ -67,7 +67,7 @@ pub(super) struct Launcher {
 
 /// What a node with private directories finds in them.
 pub(super) struct PrivateFolders<'a> {
-    pub mounts: MountConfig,
+    pub mounts: NodeNamespaces,
     /// The `/tmp` of the node's last start.
     pub kept_tmp: Option<&'a OwnedFd>,
     /// The option of `run` that cannot work without private directories.
@@ -75,9 +75,13 @@ pub(super) struct PrivateFolders<'a> {
 }
 
 impl PrivateFolders<'_> {
+    fn nodes(&self) -> &Path {
+        self.mounts.nodes.as_ref().expect("a supervised node mounts the directory of nodes")
+    }
+
     /// Rewrites host paths in an argument to the node's mount point.
     fn renamed(&self, word: &str) -> String {
-        word.replace(&*self.mounts.nodes.to_string_lossy(), FOLDER_OF_NODES)
+        word.replace(&*self.nodes().to_string_lossy(), FOLDER_OF_NODES)
     }
 
     /// Rewrites the host paths in a configuration.
@@ -87,16 +91,17 @@ impl PrivateFolders<'_> {
         if let Some(network) = &mut config.network {
             paths.extend([&mut network.hosts, &mut network.output_directory]);
             paths.extend(network.project_directory.iter_mut().chain(&mut network.working_directory));
-            let mut commands: Vec<_> = network.adapters.values_mut().collect();
-            if let Some(Access::Commands(ClientCommands { read, write })) = &mut network.access {
-                commands.extend([read, write]);
-            }
+            let commands = match &mut network.access {
+                Some(Access::Adapter(commands)) => commands.values_mut().collect(),
+                Some(Access::Commands(ClientCommands { read, write })) => vec![read, write],
+                Some(Access::Gateway(..)) | None => Vec::new(),
+            };
             for word in commands.into_iter().flatten() {
                 *word = self.renamed(word);
             }
         }
         for path in paths {
-            if let Ok(inside) = path.strip_prefix(&self.mounts.nodes) {
+            if let Ok(inside) = path.strip_prefix(self.nodes()) {
                 *path = Path::new(FOLDER_OF_NODES).join(inside).into();
             }
         }
@@ -347,16 +352,7 @@ impl Launcher {
             program => ("client", program.protocol_of_clients(), None),
         };
         let mut command = self.command(role)?;
-        command.envs(SMALL_ALLOCATOR);
-        if let Some(protocol) = protocol {
-            command.args(["--protocol", protocol]);
-        }
-        if let Some(bug) = bug {
-            command.args(["--plant", bug]);
-        }
-        if let Some(data) = &self.data {
-            command.arg("--data").arg(data);
-        }
+        command.envs(SMALL_ALLOCATOR).args(protocol).args(&self.data).args(bug);
         Ok(command)
     }
 
@@ -388,8 +384,8 @@ impl Launcher {
     }
 }
 
-fn guard_config(guarded: Guarded, mounts: Option<MountConfig>) -> String {
-    encode_config(&GuardConfig { master_thread: gettid().as_raw(), guarded, mounts })
+pub(super) fn guard_config(guarded: Guarded, namespaces: Option<NodeNamespaces>) -> String {
+    encode_config(&GuardConfig { master_thread: gettid().as_raw(), guarded, namespaces })
 }
 
 /// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the

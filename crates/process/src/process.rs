@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_container::{
-    AdapterCommands, FOLDER_OF_NODES, MountConfig, NetworkConfig, NetworkPlace, PROJECT_FOLDER, RawPath, node_command,
+    DeviceConfig, FOLDER_OF_NODES, NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, node_command,
 };
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::log_target::PROCESSES;
@@ -528,7 +528,6 @@ impl Processes {
             project_directory: self.prepare_project(name, program)?,
             working_directory: None,
             access: None,
-            adapters: AdapterCommands::new(),
         };
         let signs = ReadinessSigns::of(program, name)?;
         let words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();
@@ -551,7 +550,9 @@ impl Processes {
             }
         }
         match &program.access {
-            Some(Access::Adapter(words)) => network.adapters = self.hosts.adapter_commands(words, &data),
+            Some(Access::Adapter(words)) => {
+                network.access = Some(Access::Adapter(self.hosts.adapter_commands(words, &data)));
+            }
             Some(Access::Gateway(gateway, port)) if name.is_server() => {
                 network.access = Some(Access::Gateway(*gateway, signs.port.unwrap_or(*port)));
             }
@@ -564,10 +565,11 @@ impl Processes {
         let log_start = launcher.log_length();
         let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
         let private = PrivateFolders {
-            mounts: MountConfig {
+            mounts: NodeNamespaces {
                 name: name.to_string(),
                 shared: self.shared_directories(directory.as_deref()),
-                nodes: self.absolute_nodes().into(),
+                nodes: Some(self.absolute_nodes().into()),
+                device: None,
                 user: program.options.user.clone(),
             },
             kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp),
@@ -644,25 +646,22 @@ impl Processes {
         let log = open_log(&self.directory_of(name).join("log"))?;
         let mut command = node_command(&self.executable, std::process::id());
         fix_environment(&mut command);
-        command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard-with-network", "--"]);
+        command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard", "--"]);
         let fill_in = |word: &String| Spawner::fill_in(self, word, name);
         let directory = if name.is_server() { program.folder.path().map(fill_in) } else { None };
         if let Some(directory) = &directory {
             check_working_directory(directory, name)?;
             command.current_dir(directory);
         }
-        let place = NetworkPlace {
-            name: name.to_string(),
-            address: address_of(name),
-            hosts: RawPath::from(&self.hosts.path),
-            shared: self.shared_directories(directory.as_deref()),
-            outside: program.outside.iter().map(|service| self.hosts.route_to(service)).collect(),
-        };
+        let outside = program.outside.iter().map(|service| self.hosts.route_to(service)).collect();
+        let device = Some(DeviceConfig { address: address_of(name), hosts: RawPath::from(&self.hosts.path), outside });
+        let shared = self.shared_directories(directory.as_deref());
+        let namespaces = NodeNamespaces { name: name.to_string(), shared, device, ..NodeNamespaces::default() };
         if name.is_server() {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
         }
-        StartedNode::start(&place, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
+        StartedNode::start(&namespaces, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
 }
 

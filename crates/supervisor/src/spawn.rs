@@ -4,10 +4,11 @@
 //! launcher asks to be traced, restricts itself, and executes the command.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::{fs, io};
 
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
@@ -15,7 +16,8 @@ use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{SigSet, Signal, raise};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use splitbrain_container::{
-    RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
+    RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, program_command,
+    restrict_socket_families,
 };
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
@@ -183,21 +185,19 @@ impl Supervisor {
 }
 
 /// The launcher: lets the parent trace this process, and executes `argv`. Returns only on failure.
-pub fn exec_traced(argv: &[String], profile: Profile) -> io::Error {
+///
+/// # Errors
+/// The kernel refuses, or the program cannot be started.
+pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
     // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
     let is_go = argv.first().and_then(|name| find_executable(name)).is_some_and(|executable| is_go(&executable));
-    if let Err(error) = become_tracee(Profile { is_go, ..profile }) {
-        return error;
-    }
-    let Some((name, args)) = argv.split_first() else {
-        return io::Error::new(io::ErrorKind::InvalidInput, "no program to run");
-    };
+    become_tracee(Profile { is_go, ..profile })?;
     // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
-    let mut command = Command::new(name);
-    command.args(args).env_remove("PYTHONHASHSEED");
+    let mut command = program_command(argv)?;
+    command.env_remove("PYTHONHASHSEED");
     let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
     command.envs(defaults.filter(|(variable, _)| std::env::var_os(variable).is_none()));
-    not_started(name, &command.exec())
+    Err(not_started(&argv[0], &command.exec()))
 }
 
 fn become_tracee(profile: Profile) -> io::Result<()> {

@@ -1,11 +1,10 @@
 //! `master node`: the hidden subcommand with which the master starts its nodes and their helper processes.
 //!
-//! The arguments are in a fixed order and are parsed without clap, which would take half a millisecond for each node.
+//! The arguments are positional and are parsed without clap, which would take half a millisecond for each node.
 //! Guards and supervisors read their configuration from standard input.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
-use std::iter::Peekable;
 use std::process::ExitCode;
 use std::str::FromStr;
 
@@ -19,41 +18,43 @@ use splitbrain_supervisor as supervisor;
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
-    run(Words(words.peekable())).unwrap_or_else(|error| node::conclude(Err(error)))
+    run(Words(words.collect::<Vec<_>>().into_iter())).unwrap_or_else(|error| node::conclude(Err(error)))
 }
 
-fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode> {
+fn run(mut words: Words) -> io::Result<ExitCode> {
+    if words.0.next().is_none_or(|word| word != "--parent") {
+        return Err(misuse("`--parent` is missing"));
+    }
     // This process ends with its parent: the master or a guard.
-    let parent = read(&words.value_of("--parent")?)?;
+    let parent = read(&words.next()?)?;
     let follow = || container::follow_parent(parent);
     let role: String = read(&words.next()?)?;
     if ["server", "client", "guard"].contains(&role.as_str()) {
         container::name_this_process();
     }
     // These are the first processes of a node. The job of `master grade` writes results for the user, and keeps its umask.
-    if ["server", "client", "guard", "guard-with-network", "within"].contains(&role.as_str()) {
+    if ["server", "client", "guard", "within"].contains(&role.as_str()) {
         fixed_modes::reset_umask();
     }
     match role.as_str() {
         "server" => {
-            let protocol = protocol(&words.value_of("--protocol")?)?;
+            let protocol = protocol(&words.next()?)?;
+            let folder = words.next()?;
             // A test may name a bug that does not exist, to check that the server then runs without one.
-            let bug = words.optional("--plant")?.and_then(|name| PlantedBug::named(name.to_str()?));
-            let folder = words.value_of("--data")?;
+            let bug = words.0.next().and_then(|name| PlantedBug::named(name.to_str()?));
             follow()?;
             let storage = node::storage_of_host(folder.as_ref())?;
             node::serve(node::server(bug.map_or(protocol, |bug| &bug.protocol)), Some(storage))?;
         }
         "client" => {
             // Without a protocol, the servers are programs of the user's.
-            let protocol = words.optional("--protocol")?.map(|name| protocol(&name)).transpose()?;
+            let protocol = words.0.next().map(|name| protocol(&name)).transpose()?;
             follow()?;
             node::serve(node::client(protocol.map_or(Consistency::Eventual, |one| one.consistency)), None)?;
         }
         // A guard follows its parent by itself: it needs a signal that it can handle, because it has to end its program
         // first.
         "guard" => return container::guard(parent, &receive_config()?, &words.command()?),
-        "guard-with-network" => return container::guard_with_network(parent, &receive_config()?, &words.command()?),
         "sandbox" => return container::run_in_sandbox(&words.json()?, &words.command()?),
         "grade" => {
             diagnostic_log::inherit(None)?;
@@ -69,12 +70,9 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         #[cfg(not(target_arch = "x86_64"))]
         "test-supervisor" => return Err(io::Error::other("the supervisor requires x86-64")),
         #[cfg(target_arch = "x86_64")]
-        "traced" => {
-            let profile = words.json()?;
-            return Err(supervisor::exec_traced(&words.command()?, profile));
-        }
+        "traced" => match supervisor::exec_traced(words.json()?, &words.command()?)? {},
         "within" => {
-            let (first, folder) = (read(&words.value_of("--first")?)?, words.value_of("--folder")?);
+            let (first, folder) = (read(&words.next()?)?, words.next()?);
             follow()?;
             return container::run_in_namespaces(first, folder.as_ref(), &words.command()?);
         }
@@ -89,26 +87,16 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
 }
 
 /// The arguments that are not parsed yet.
-struct Words<I: Iterator<Item = OsString>>(Peekable<I>);
+struct Words(std::vec::IntoIter<OsString>);
 
-impl<I: Iterator<Item = OsString>> Words<I> {
+impl Words {
     fn next(&mut self) -> io::Result<OsString> {
         self.0.next().ok_or_else(|| misuse("an argument is missing at the end"))
-    }
-
-    /// Returns the argument after an option, if the option comes next.
-    fn optional(&mut self, option: &str) -> io::Result<Option<OsString>> {
-        self.0.next_if(|word| word == option).map(|_| self.next()).transpose()
     }
 
     /// Parses the next argument as JSON.
     fn json<T: serde::de::DeserializeOwned>(&mut self) -> io::Result<T> {
         Ok(serde_json::from_str(&read::<String>(&self.next()?)?)?)
-    }
-
-    /// Returns the argument after an option, which must come next.
-    fn value_of(&mut self, option: &str) -> io::Result<OsString> {
-        self.optional(option)?.ok_or_else(|| misuse(format_args!("`{option}` is missing")))
     }
 
     /// Returns the words after `--`: a program and its arguments.

@@ -22,25 +22,26 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, ExitStatus, exit};
+use std::process::{ExitCode, ExitStatus, exit};
 
 use nix::libc;
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::prctl::{set_dumpable, set_pdeathsig};
+use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{dup2_stdin, dup2_stdout};
 use rustix::mount::{MountFlags, mount};
-use rustix::process::{Gid, Resource, Rlimit, Uid, WaitOptions, geteuid, setrlimit};
+use rustix::process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit};
 use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::command::program_command;
 use crate::guard::{end_like, not_started};
 use crate::host_errors::{is_refusal, while_trying};
-use crate::namespaces::{enter_new_namespaces, keep_ids, start_loopback};
-use crate::process_tree::{adopt_orphans, end_children, exit_status};
+use crate::namespaces::{enter_new_namespaces, map_ids, start_loopback};
+use crate::process_tree::{end_children, exit_status};
 use crate::socket_filter::restrict_socket_families;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
@@ -118,19 +119,16 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     }
     // The first process of a namespace cannot die of a signal of its own, so it sends the program's status.
     let (mut status, sender) = io::pipe()?;
-    let first = match fork()? {
-        ForkResult::Child => {
-            match be_first_process(sandbox, words, report, &null) {
-                Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
-                Err(error) => SandboxReport::of_error(&error).write(report),
-            }
-            exit(0)
+    let ForkResult::Parent { child: first } = fork()? else {
+        match be_first_process(sandbox, words, report, &null) {
+            Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
+            Err(error) => SandboxReport::of_error(&error).write(report),
         }
-        ForkResult::Parent { child } => child,
+        exit(0)
     };
     drop(sender);
     close_stdin_and_stdout(&null)?;
-    exit_status(first, WaitOptions::empty())?;
+    exit_status(first)?;
     let mut raw = [0; 4];
     Ok(ExitStatus::from_raw(status.read_exact(&mut raw).map_or(libc::SIGKILL, |()| i32::from_ne_bytes(raw))))
 }
@@ -144,17 +142,14 @@ fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
 /// Starts the program, and returns how it has ended.
 fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &File) -> io::Result<ExitStatus> {
     set_pdeathsig(Signal::SIGKILL)?;
-    adopt_orphans()?;
+    set_child_subreaper(true)?;
     if let Some(folders) = &sandbox.folders {
         folders.mount_as_root_folder()?;
     }
-    let program = match fork()? {
-        ForkResult::Child => {
-            let Err(error) = become_program(sandbox, words, report);
-            eprintln!("{error}");
-            exit(1)
-        }
-        ForkResult::Parent { child } => child,
+    let ForkResult::Parent { child: program } = fork()? else {
+        let Err(error) = become_program(sandbox, words, report);
+        eprintln!("{error}");
+        exit(1)
     };
     set_dumpable(false)?;
     close_stdin_and_stdout(null)?;
@@ -172,9 +167,8 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
 
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
     confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
-    let (name, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
-    let variables = sandbox.variables.iter().map(|(variable, value)| (variable, value));
-    Err(not_started(name, &Command::new(name).args(arguments).envs(variables).exec()))
+    let error = program_command(words)?.envs(sandbox.variables.iter().cloned()).exec();
+    Err(not_started(&words[0], &error))
 }
 
 /// Gives up all that the program must not have.
@@ -198,7 +192,7 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
         let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
         if has_namespace {
             // Without a map `seteuid` fails, which `make` calls for each command.
-            keep_ids(NOBODY, NOBODY)?;
+            map_ids(NOBODY, NOBODY, NOBODY, NOBODY)?;
         }
         has_namespace
     };
@@ -258,5 +252,5 @@ pub fn limit_folder(folder: &Path, bytes: u64) -> io::Result<()> {
     const FILE_BYTES: u64 = 2_048;
     let options = std::ffi::CString::new(format!("size={bytes},nr_inodes={},mode=755", bytes / FILE_BYTES))?;
     let mounted = mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, &*options);
-    mounted.map_err(|error| while_trying("mount a tmpfs")(error.into()))
+    mounted.map_err(while_trying("mount a tmpfs"))
 }

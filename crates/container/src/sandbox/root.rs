@@ -44,7 +44,7 @@ impl SandboxFolders {
         // The kernel mounts `/proc` for an ordinary user only while that of the host is still there.
         let proc = self.mount_point_for(Path::new("/proc"), Path::new("/proc"))?;
         let mounted = mount("proc", proc, "proc", MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC, None);
-        mounted.map_err(|error| while_trying("mount /proc")(error.into()))?;
+        mounted.map_err(while_trying("mount /proc"))?;
         self.enter().map_err(while_trying("change the root directory"))
     }
 

@@ -11,10 +11,12 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use rustix::process::geteuid;
 use rustix::thread::{CapabilitySet, capabilities};
-use splitbrain_container::{NetworkPlace, REFUSED, encode_config, receive_descriptors, send_configs, send_descriptors};
+use splitbrain_container::{Guarded, NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::machine::Packet;
 use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
+
+use crate::launcher::guard_config;
 
 /// A node that was started, and whose guard may still be making the network.
 pub struct StartedNode {
@@ -34,19 +36,19 @@ pub struct NodeNetwork {
 impl StartedNode {
     /// Starts a guard that makes a network. `private_tmp` is the `/tmp` of the node's last incarnation.
     pub fn start(
-        place: &NetworkPlace,
+        namespaces: &NodeNamespaces,
         command: &mut Command,
         log: File,
         private_tmp: Option<&OwnedFd>,
     ) -> Result<Self, SystemError> {
-        let attempt = || format!("start {}", place.name);
+        let attempt = || format!("start {}", namespaces.name);
         let (socket, theirs) = UnixStream::pair().map_err(SystemError::while_trying(attempt))?;
         let log_start = log.metadata().map_err(SystemError::while_trying(attempt))?.len();
         command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(log);
         let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
         send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
-        send_configs(&mut child, &encode_config(place));
+        send_configs(&mut child, &guard_config(Guarded::Helper, Some(namespaces.clone())));
         Ok(Self { child, log_start, socket })
     }
 

@@ -92,8 +92,8 @@ impl NetworkDevice for NetworkedHost {
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);
             }
-            command.arg("within").arg("--first").arg(self.network.first.to_string());
-            command.arg("--folder").arg(std::env::current_dir()?).arg("--").args(words);
+            command.arg("within").arg(self.network.first.to_string());
+            command.arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?);
             let child = command.stderr(apart.as_ref().unwrap_or(&output).try_clone()?).spawn()?;
             std::io::Result::Ok(NodeCommand::of_child(child, [output].into_iter().chain(apart).collect()))

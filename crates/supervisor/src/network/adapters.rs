@@ -38,6 +38,7 @@ const ERROR_TAIL_BYTES: u64 = 1 << 13;
 /// The adapters of a node.
 #[derive(Default)]
 pub(super) struct Adapters {
+    pub commands: AdapterCommands,
     /// By client and server: the client of `call` asks several servers.
     running: BTreeMap<(String, String), Adapter>,
     /// The `msg_id` of each client's last request. A request that the network duplicates must be performed only once.
@@ -130,7 +131,6 @@ impl Adapters {
         command_id: u64,
         mut stdin: PipeWriter,
         output_directory: &Path,
-        commands: &AdapterCommands,
     ) -> io::Result<LateOutput> {
         let [stdout, stderr] = output_files(command_id).map(|name| File::open(output_directory.join(name)));
         let (stdout, stderr) = (stdout?, stderr?);
@@ -138,7 +138,7 @@ impl Adapters {
         // If this fails, only very large requests are refused.
         let _ = fcntl(&stdin, FcntlArg::F_SETPIPE_SZ(STDIN_PIPE_BYTES));
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        let mut servers: Vec<_> = commands.keys().collect();
+        let mut servers: Vec<_> = self.commands.keys().collect();
         servers.sort_by_key(|name| name.len());
         let init = json!({"type": "init", "msg_id": INIT_ID, "node_id": request.server, "node_ids": servers});
         stdin.write_all(request.line_with(&init).as_bytes())?;

@@ -32,7 +32,7 @@ impl Supervisor {
         let network = self.network();
         match sender.parse::<NodeName>() {
             Ok(_) if sender == network.node => self.on_order(serde_json::from_str(body.get())?),
-            Ok(_) if network.config.adapters.is_empty() => self.on_request(sender, body.get()),
+            Ok(_) if network.adapters.commands.is_empty() => self.on_request(sender, body.get()),
             Ok(_) => self.on_adapter_request(sender, body.get()),
             Err(_) if kind == "init" => {
                 let Init { msg_id, .. } = serde_json::from_str(body.get())?;
@@ -76,7 +76,7 @@ impl Supervisor {
     fn on_adapter_request(&mut self, client: &str, body: &str) -> io::Result<()> {
         let network = self.network_mut();
         let Some(request) = network.adapters.accept(client, &network.node, body) else { return Ok(()) };
-        let Some(words) = network.config.adapters.get(&request.server).cloned() else {
+        let Some(words) = network.adapters.commands.get(&request.server).cloned() else {
             let reason = format!("has no adapter for {}, which joined after it", request.server);
             network.adapters.give_up(reason, "join all servers before the first client".to_owned());
             return Ok(());
@@ -88,7 +88,7 @@ impl Supervisor {
             let (reader, writer) = io::pipe()?;
             self.execute(number, true, &words, reader.into())?;
             let Network { adapters, config, late_output, .. } = self.network_mut();
-            let log = adapters.adopt(&request, number, writer, &config.output_directory, &config.adapters)?;
+            let log = adapters.adopt(&request, number, writer, &config.output_directory)?;
             late_output.insert(number, log);
         }
         self.network_mut().adapters.send(&request);

@@ -24,6 +24,7 @@ use std::{fs, io};
 use splitbrain_container::{NetworkConfig, answer_packet};
 use splitbrain_core::addresses::{Recipients, message_type, message_type_with, node_at, recipients};
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_net::{Hop, OutgoingPacket, Stack};
@@ -61,6 +62,10 @@ pub struct Network {
 impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
     pub fn new(config: NetworkConfig, node: NodeName, seed: Draw) -> io::Result<Self> {
+        let mut adapters = Adapters::default();
+        if let Some(Access::Adapter(commands)) = &config.access {
+            adapters.commands.clone_from(commands);
+        }
         Ok(Self {
             stack: if config.is_on_localhost() {
                 Stack::on_localhost(node, seed)
@@ -78,7 +83,7 @@ impl Network {
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
             requests: Requests::default(),
-            adapters: Adapters::default(),
+            adapters,
             events: Vec::new(),
         })
     }

@@ -60,28 +60,28 @@ struct Exchange {
     received: Vec<u8>,
 }
 
-/// Parses a request. The error says why it cannot be executed.
-fn parse_request(body: &str, access: &Access) -> Result<Request, String> {
-    let kind = kind_of(body).unwrap_or_default();
-    let request = match Request::decode(&kind, body) {
-        Some(read) => {
-            read.map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())?
-        }
-        None => return Err(format!("the gateway knows no `{kind}`")),
-    };
-    match access {
-        Access::Commands(commands) if gateway::command(commands, &request.operation()).is_none() => {
-            Err(format!("there is no command for `{kind}`"))
-        }
-        Access::Commands(_) | Access::Gateway(..) | Access::Adapter(_) => Ok(request),
-    }
-}
-
 impl Network {
     /// Parses a client's request. If it cannot be executed, responds with an error and returns `None`.
     pub(super) fn parse_request(&mut self, client: &str, body: &str) -> Option<Request> {
-        let request = parse_request(body, self.config.access.as_ref()?);
-        request.map_err(|text| self.refuse_request(client, body, &text)).ok()
+        let commands = match self.config.access.as_ref()? {
+            Access::Gateway(..) => None,
+            Access::Commands(commands) => Some(commands),
+            Access::Adapter(_) => return None,
+        };
+        let kind = kind_of(body).unwrap_or_default();
+        let reason = match Request::decode(&kind, body) {
+            Some(Ok(request)) if commands.is_none_or(|it| gateway::command(it, &request.operation()).is_some()) => {
+                return Some(request);
+            }
+            Some(Ok(_)) => format!("there is no command for `{kind}`"),
+            Some(Err(error)) => error.to_string().split(" at line").next().unwrap_or_default().to_owned(),
+            None => format!("the gateway knows no `{kind}`"),
+        };
+        // Without a `msg_id` it is not a request, and no response is expected.
+        let msg_id = serde_json::from_str::<serde_json::Value>(body).ok()?["msg_id"].as_u64()?;
+        let error = Response::Error(ErrorBody::new(msg_id, ErrorCode::NOT_SUPPORTED, reason));
+        self.requests.responses.push((client.to_owned(), error));
+        None
     }
 
     /// Drops the open request of a client that has sent another. Returns the id of its command, if it
@@ -116,15 +116,6 @@ impl Network {
         };
         self.requests.open.insert(client.to_owned(), OpenRequest { msg_id, operation, transport });
         command
-    }
-
-    /// Responds with an error to a message that cannot be executed.
-    fn refuse_request(&mut self, client: &str, body: &str, text: &str) {
-        let body: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
-        // Without a `msg_id` it is not a request, and no response is expected.
-        let Some(msg_id) = body["msg_id"].as_u64() else { return };
-        let error = Response::Error(ErrorBody::new(msg_id, ErrorCode::NOT_SUPPORTED, text));
-        self.requests.responses.push((client.to_owned(), error));
     }
 
     /// Sends and receives on the gateway's connections, and collects complete responses.
