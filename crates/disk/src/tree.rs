@@ -17,14 +17,19 @@ use crate::pages::Pages;
 const OWNER_ACCESS: u32 = 0o700;
 
 /// The device and inode number of a file on the host, which reuses them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct HostInode(pub u64, pub u64);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HostInode {
+    /// `st_dev`.
+    pub device: u64,
+    /// `st_ino`.
+    pub inode: u64,
+}
 
 impl HostInode {
     /// Returns the inode of a file.
     #[must_use]
     pub fn of(file: &Metadata) -> Self {
-        Self(file.dev(), file.ino())
+        Self { device: file.dev(), inode: file.ino() }
     }
 }
 

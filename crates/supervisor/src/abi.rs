@@ -33,6 +33,15 @@ pub trait Plain: Copy {
     }
 }
 
+/// Returns the bytes of an array.
+pub fn encode_all<T: Plain>(values: &[T]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(size_of_val(values));
+    for value in values {
+        value.encode(&mut bytes);
+    }
+    bytes
+}
+
 macro_rules! plain_integers {
     ($($integer:ty),*) => {$(
         impl Plain for $integer {
@@ -65,7 +74,8 @@ impl<T: Plain, const N: usize> Plain for [T; N] {
 macro_rules! plain_structs {
     ($($(#[$doc:meta])* pub struct $name:ident { $($(#[$field_doc:meta])* pub $field:ident: $type:ty,)* })*) => {$(
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy)]
+        #[cfg_attr(test, derive(Debug, PartialEq))]
         #[repr(C)]
         pub struct $name { $($(#[$field_doc])* pub $field: $type,)* }
 

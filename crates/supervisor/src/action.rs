@@ -70,3 +70,9 @@ pub fn on_success(
         _ => finish(supervisor, result).map(SyscallAction::Return),
     })
 }
+
+/// Returns the errno for a syscall that the supervisor has failed to execute for the program.
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+pub fn errno_of(error: std::io::Error) -> Errno {
+    Errno::from_io_error(&error).unwrap_or(Errno::IO)
+}

@@ -13,11 +13,11 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use rustix::fs::{OFlags, fcntl_getfl};
+use splitbrain_disk::HostInode;
 use splitbrain_net::SocketId;
 
 use crate::epolls::EpollId;
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Substitute;
 use crate::poller::{DescriptorId, Registration};
 use crate::process::fdinfo_field;
@@ -32,7 +32,7 @@ pub struct Descriptor {
     pub id: DescriptorId,
     pub fd: Fd,
     pub kind: FileKind,
-    pub inode: InodeKey,
+    pub inode: HostInode,
     /// The supervisor's duplicate of a file that can block. `None` for other files, and if the kernel
     /// denies `pidfd_getfd`, as it does in Docker by default.
     pub dup: Option<Rc<OwnedFd>>,

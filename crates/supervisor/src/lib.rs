@@ -31,7 +31,7 @@
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
-//! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
+//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
@@ -60,6 +60,7 @@ mod line_buffering;
 mod lockstep;
 mod lookup;
 mod machine;
+mod maps;
 mod memory;
 mod network;
 mod poller;

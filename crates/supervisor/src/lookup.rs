@@ -11,10 +11,10 @@ use nix::libc;
 use rustix::fs::fstatfs;
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
+use splitbrain_disk::HostInode;
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::state::Supervisor;
 
 /// The major device number of `/dev/null`, `/dev/zero` and their kin.
@@ -48,7 +48,7 @@ impl Supervisor {
         Ok(Descriptor {
             id: self.poller.next_id(),
             fd,
-            inode: metadata.as_ref().map(InodeKey::of).unwrap_or_default(),
+            inode: metadata.as_ref().map(HostInode::of).unwrap_or_default(),
             dup: if kind.can_block() { dup.map(Rc::new) } else { None },
             kind,
             registration: Cell::new(None),

@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::ops::Range;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::rc::Rc;
 
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use crate::abi::{Address, IoEvent, NULL, PAGE_BYTES};
+use crate::abi::{Address, IoEvent, NULL};
 use crate::descriptors::DescriptorTable;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::machine::limits::Limits;
@@ -160,90 +158,6 @@ pub fn is_go(executable: &Path) -> bool {
     read.is_ok() && start.windows(NOTE.len()).any(|bytes| bytes == NOTE)
 }
 
-/// What is mapped at an address.
-pub struct Mapping {
-    /// From the address that was looked up to the end of the mapping.
-    pub addresses: Range<Address>,
-    is_shared: bool,
-    is_executable: bool,
-    pub is_writable: bool,
-    /// The device and inode of the mapped file.
-    pub file_id: String,
-    pub path: Option<String>,
-    /// The offset of the address in that file.
-    pub offset: u64,
-}
-
-impl Mapping {
-    pub fn inode_number(&self) -> Option<u64> {
-        self.file_id.rsplit(' ').next()?.parse().ok()
-    }
-}
-
-/// Looks up an address in `/proc/PID/maps`.
-pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
-    mappings_in(pid, &(address..address.saturating_add(1))).pop()
-}
-
-/// Returns the mappings that overlap a range, each as of its first address in it.
-fn mappings_in(pid: Pid, range: &Range<Address>) -> Vec<Mapping> {
-    let maps = fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
-    let parse = |line: &str| {
-        // "7f00-7f10 rw-s 00001000 00:01 1025 /dev/shm/name"
-        let mut fields = line.splitn(6, ' ');
-        let (start, end) = fields.next()?.split_once('-')?;
-        let hex = |text| u64::from_str_radix(text, 16).ok();
-        let (start, end) = (hex(start)?, hex(end)?);
-        let address = Some(start.max(range.start)).filter(|address| *address < end.min(range.end))?;
-        let access = fields.next()?;
-        let offset = hex(fields.next()?)?;
-        let file_id = format!("{} {}", fields.next()?, fields.next()?);
-        let path = fields.next().map(str::trim_start).filter(|path| !path.is_empty()).map(str::to_owned);
-        let (is_shared, is_writable) = (access.ends_with('s'), access.contains('w'));
-        let (addresses, is_executable) = (address..end, access.contains('x'));
-        Some(Mapping {
-            addresses,
-            is_shared,
-            is_executable,
-            is_writable,
-            file_id,
-            path,
-            offset: address - start + offset,
-        })
-    };
-    String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
-}
-
-/// Returns the private, executable mappings of files.
-pub fn code_mappings(pid: Pid) -> Vec<Mapping> {
-    let mut mappings = mappings_in(pid, &(0..Address::MAX));
-    mappings.retain(|mapping| mapping.is_executable && !mapping.is_shared && mapping.path.is_some());
-    mappings
-}
-
-/// Returns the `MAP_SHARED` mappings in a range, unless the range begins in anonymous memory.
-pub fn shared_mappings_in(pid: Pid, range: Range<Address>) -> Vec<Mapping> {
-    let mut mappings = if is_private_page(pid, range.start) { Vec::new() } else { mappings_in(pid, &range) };
-    mappings.retain(|mapping| mapping.is_shared);
-    mappings
-}
-
-/// Returns the mapping at an address if that is `MAP_SHARED`.
-pub fn shared_mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
-    if is_private_page(pid, address) { None } else { mapping_at(pid, address).filter(|mapping| mapping.is_shared) }
-}
-
-/// Returns whether the page at an address is known to be anonymous and private. Unlike [`mapping_at`],
-/// this does not get slower with the number of mappings, and so of threads.
-fn is_private_page(pid: Pid, address: Address) -> bool {
-    const PRESENT: u64 = 1 << 63;
-    const FILE_OR_SHARED: u64 = 1 << 61;
-    let mut entry = [0; size_of::<u64>()];
-    let offset = address / PAGE_BYTES * entry.len() as u64;
-    let read = File::open(format!("/proc/{pid}/pagemap")).and_then(|file| file.read_exact_at(&mut entry, offset));
-    read.is_ok() && u64::from_le_bytes(entry) & (PRESENT | FILE_OR_SHARED) == PRESENT
-}
-
 /// Returns for how many fds the kernel has room in the table of a thread.
 pub fn fd_table_size(tid: Tid) -> Option<usize> {
     proc_field(&format!("/proc/{tid}/status"), "FDSize:")?.parse().ok()
@@ -252,6 +166,11 @@ pub fn fd_table_size(tid: Tid) -> Option<usize> {
 /// Returns the parent that the kernel has for a process.
 pub fn real_parent(pid: Pid) -> Option<Pid> {
     proc_field(&format!("/proc/{pid}/status"), "PPid:")?.parse().ok().map(Pid::from_raw)
+}
+
+/// Returns the content of `/proc/PID/fdinfo/FD`, which is empty if the fd is not open.
+pub fn fdinfo(tid: Tid, fd: Fd) -> String {
+    fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).unwrap_or_default()
 }
 
 /// Returns a field of `/proc/PID/fdinfo/FD`, such as `flags:`.

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::event::{PollFd, PollFlags, poll};
 
-use crate::abi::{Plain as _, Pollfd};
+use crate::abi::{Pollfd, encode_all};
 use crate::action::SyscallAction::{PassThrough, Unsupported};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
@@ -95,7 +95,7 @@ impl Supervisor {
         if size_of_val(&pollfds[..]) as u64 > VDSO_DATA_OFFSET {
             return Ok(Unsupported("a poll of over 500 files on a host that denies the pidfd_getfd syscall"));
         }
-        let address = self.write_scratch(tid, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>());
+        let address = self.write_scratch(tid, &encode_all(&pollfds));
         execute(
             syscall.replaced_by(libc::SYS_poll, [address, pollfds.len() as u64, 0, 0, 0, 0]),
             move |supervisor, result| {

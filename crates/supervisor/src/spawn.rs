@@ -25,6 +25,7 @@ use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
+use splitbrain_disk::HostInode;
 use splitbrain_host::diagnostic_log;
 use splitbrain_sys::TscTrap;
 
@@ -32,7 +33,7 @@ use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::instructions::trap_rdtsc;
-use crate::machine::inodes::{InodeKey, Inodes};
+use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::limits::Limits;
 use crate::machine::virtual_files::Substitutes;
@@ -120,7 +121,7 @@ impl Supervisor {
         let data =
             std::env::var_os(DATA_FOLDER).filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
         for file in data.into_iter().chain(["/proc/self/fd/2".into()]).filter_map(|path| fs::metadata(path).ok()) {
-            self.note_created(InodeKey::of(&file));
+            self.note_created(HostInode::of(&file));
         }
         self.inodes.end_step();
     }

@@ -12,6 +12,7 @@ use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
+use crate::spin::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::{cost_of, handle, name_of};
 use crate::time::Nanoseconds;
@@ -38,17 +39,15 @@ impl Supervisor {
             if self.network.is_none() {
                 self.streams.expect_output();
             }
-            let Some(stop) = self.await_stop(tid, &resume)? else { break };
-            // A thread that calls `execve` takes over the tid of its leader.
-            tid = stop.status.tid();
-            next = match stop.status {
-                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) if is_over => {
-                    Some(Resume::WithRegisters(stop.registers()?.rewound()))
+            next = match self.await_stop(tid, &resume)? {
+                None => break,
+                Some(ThreadStop::Syscall(syscall)) if is_over => Some(Resume::WithRegisters(syscall.rewound())),
+                Some(ThreadStop::Syscall(syscall)) => self.on_syscall_entry(tid, syscall)?,
+                Some(ThreadStop::Other(status)) => {
+                    // A thread that calls `execve` takes over the tid of its leader.
+                    tid = status.tid();
+                    self.on_stop(status, resume)?
                 }
-                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) => {
-                    self.on_syscall_entry(tid, stop.registers()?)?
-                }
-                _ => self.on_stop(stop.status, resume)?,
             };
         }
         Ok(())
@@ -325,8 +324,8 @@ fn resume_thread(tid: Tid, resume: &Resume, stops_at_any_syscall: bool) -> io::R
     match resume {
         Resume::Continue | Resume::WithRegisters(_) if stops_at_any_syscall => ptrace::syscall(tid.as_pid(), None)?,
         Resume::Continue | Resume::WithRegisters(_) => ptrace::cont(tid.as_pid(), None)?,
-        Resume::WithSignal(signal) => signal.deliver(tid)?,
-        Resume::IntoHandler(signal) => signal.deliver_and_step(tid)?,
+        Resume::WithSignal(signal) => splitbrain_sys::ptrace::cont(tid.as_pid(), signal.0)?,
+        Resume::IntoHandler(signal) => splitbrain_sys::ptrace::step(tid.as_pid(), signal.0)?,
         Resume::ToSyscallExit(..) => ptrace::syscall(tid.as_pid(), None)?,
     }
     Ok(())

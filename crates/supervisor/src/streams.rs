@@ -8,8 +8,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
 use rustix::io::ioctl_fionread;
-
-use crate::machine::inodes::InodeKey;
+use splitbrain_disk::HostInode;
 
 /// How much a program may write before its first step ends. One that writes more is taken to write
 /// forever.
@@ -25,7 +24,7 @@ pub struct Streams {
     /// A duplicate of the program's stdin, to poll it.
     stdin_reader: OwnedFd,
     stdin_writer: File,
-    stdin_inode: InodeKey,
+    stdin_inode: HostInode,
     /// The input that did not fit into the pipe.
     backlog: VecDeque<u8>,
     /// The typed lines that wait until the program has read the one before. So each read returns one line, as from a
@@ -55,7 +54,7 @@ impl Streams {
         let stdin_reader = File::from(stdin_reader);
         let program_ends = [stdin_reader.try_clone()?.into(), stdout_writer];
         let streams = Self {
-            stdin_inode: InodeKey::of(&stdin_reader.metadata()?),
+            stdin_inode: HostInode::of(&stdin_reader.metadata()?),
             stdin_reader: stdin_reader.into(),
             stdin_writer: File::from(stdin_writer),
             backlog: VecDeque::new(),
@@ -70,12 +69,12 @@ impl Streams {
         Ok((streams, program_ends))
     }
 
-    pub fn stdin_inode(&self) -> InodeKey {
+    pub fn stdin_inode(&self) -> HostInode {
         self.stdin_inode
     }
 
     pub fn is_stdin(&self, file: &Metadata) -> bool {
-        InodeKey::of(file) == self.stdin_inode
+        HostInode::of(file) == self.stdin_inode
     }
 
     /// Returns a duplicate of the stdin pipe, if a file is that. This needs no `pidfd_getfd`.

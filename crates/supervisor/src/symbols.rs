@@ -6,7 +6,7 @@ use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 
 use crate::abi::Address;
 use crate::ids::Pid;
-use crate::process::{Mapping, mapping_at};
+use crate::maps::{Mapping, code_mappings, mapping_at};
 
 /// Names the function and the file at an address, as far as known: `in wait_for_flag of node`.
 pub fn function_at(pid: Pid, address: Address) -> Option<String> {
@@ -18,17 +18,10 @@ pub fn function_at(pid: Pid, address: Address) -> Option<String> {
 
 /// Finds an exported function in those mapped files that have `name_part` in their names.
 pub fn loaded_function(pid: Pid, name_part: &str, function: &str) -> Option<Address> {
-    let maps = fs::read_to_string(format!("/proc/{pid}/maps")).ok()?;
-    maps.lines().find_map(|line| {
-        let fields: Vec<_> = line.split_ascii_whitespace().collect();
-        let [range, "r-xp", offset, _, _, path] = fields[..] else { return None };
-        let hex = |text| u64::from_str_radix(text, 16).ok();
-        if !file_name(path).contains(name_part) {
-            return None;
-        }
-        let (start, end) = range.split_once('-')?;
-        let address = hex(start)? + offset_of_function(path, function)?.checked_sub(hex(offset)?)?;
-        (address < hex(end)?).then_some(address)
+    code_mappings(pid).into_iter().find_map(|Mapping { addresses, access, path, offset, .. }| {
+        let path = path.filter(|path| access == "r-xp" && file_name(path).contains(name_part))?;
+        let address = addresses.start + offset_of_function(&path, function)?.checked_sub(offset)?;
+        (address < addresses.end).then_some(address)
     })
 }
 

@@ -8,8 +8,9 @@ use std::ops::{Index, IndexMut};
 use nix::unistd::getpgid;
 use splitbrain_core::base::log_target::SCHEDULER;
 
+use crate::descriptors::open_fds;
 use crate::diagnostics::shown_deadline;
-use crate::ids::{Pid, Tid, VirtualPid};
+use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::Process;
 use crate::thread::Thread;
 use crate::wait::{Channel, Wait, WaitReason, Waiters};
@@ -187,6 +188,12 @@ impl Tasks {
     /// Returns the processes that have not exited, oldest first.
     pub fn live_processes(&self) -> Vec<Pid> {
         self.processes_where(|process| !process.is_zombie)
+    }
+
+    /// Returns the open fds of all live processes, each with the leader of its process. The order is reproducible.
+    pub fn all_fds(&self) -> impl Iterator<Item = (Tid, Fd)> + use<> {
+        let leaders = self.live_processes().into_iter().map(Tid::leader_of);
+        leaders.flat_map(|tid| open_fds(tid).into_iter().map(move |fd| (tid, fd)))
     }
 
     /// Returns the live members of a process group, oldest first.

@@ -7,13 +7,17 @@
 
 use std::fs;
 
-use nix::libc;
+use nix::libc::{
+    self, TCFLSH, TCGETS, TCGETS2, TCSBRK, TCSETS, TCSETS2, TCSETSF, TCSETSF2, TCSETSW, TCSETSW2, TCXONC, TIOCGWINSZ,
+    TIOCSWINSZ,
+};
 use rustix::io::Errno;
 use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorEvent};
+use splitbrain_disk::HostInode;
 
 use crate::abi::Address;
+use crate::action::{Handled, SyscallAction};
 use crate::ids::Tid;
-use crate::machine::inodes::InodeKey;
 use crate::state::Supervisor;
 
 /// The name that `ttyname` finds. Like on any host without a controlling terminal, it cannot be opened.
@@ -30,45 +34,21 @@ const ROWS_AND_COLUMNS: [u16; 4] = [24, 80, 0, 0];
 /// The terminal of a node.
 pub struct EmulatedTerminal {
     /// The stdin pipe and the log.
-    files: [InodeKey; 2],
+    files: [HostInode; 2],
     settings: Vec<u8>,
     size: [u16; 4],
 }
 
-/// What an `ioctl` asks of a terminal.
-#[derive(Clone, Copy)]
-pub enum TerminalRequest {
-    GetSettings {
-        bytes: usize,
-    },
-    SetSettings {
-        bytes: usize,
-    },
-    GetSize,
-    SetSize,
-    /// `tcdrain`, `tcflow` and `tcflush`. Output is never pending, and a line counts as typed when it is read.
-    ControlQueues,
-}
-
-impl TerminalRequest {
-    pub fn of(request: u64) -> Option<Self> {
-        Some(match request {
-            libc::TCGETS => Self::GetSettings { bytes: TERMIOS_BYTES },
-            libc::TCGETS2 => Self::GetSettings { bytes: TERMIOS2_BYTES },
-            libc::TCSETS | libc::TCSETSW | libc::TCSETSF => Self::SetSettings { bytes: TERMIOS_BYTES },
-            libc::TCSETS2 | libc::TCSETSW2 | libc::TCSETSF2 => Self::SetSettings { bytes: TERMIOS2_BYTES },
-            libc::TIOCGWINSZ => Self::GetSize,
-            libc::TIOCSWINSZ => Self::SetSize,
-            libc::TCSBRK | libc::TCXONC | libc::TCFLSH => Self::ControlQueues,
-            _ => return None,
-        })
-    }
-}
+/// The `ioctl` requests that [`Supervisor::control_terminal`] emulates.
+pub const TERMINAL_REQUESTS: [u64; 13] = [
+    TCGETS, TCGETS2, TCSETS, TCSETSW, TCSETSF, TCSETS2, TCSETSW2, TCSETSF2, TIOCGWINSZ, TIOCSWINSZ, TCSBRK, TCXONC,
+    TCFLSH,
+];
 
 impl EmulatedTerminal {
     /// Returns the terminal that consists of the program's stdin, and the supervisor's own stderr.
-    pub fn new(stdin: InodeKey) -> std::io::Result<Self> {
-        let log = InodeKey::of(&fs::metadata("/proc/self/fd/2")?);
+    pub fn new(stdin: HostInode) -> std::io::Result<Self> {
+        let log = HostInode::of(&fs::metadata("/proc/self/fd/2")?);
         Ok(Self { files: [stdin, log], settings: initial_settings(), size: ROWS_AND_COLUMNS })
     }
 }
@@ -89,24 +69,24 @@ fn initial_settings() -> Vec<u8> {
 }
 
 impl Supervisor {
-    pub fn is_terminal(&self, file: InodeKey) -> bool {
+    pub fn is_terminal(&self, file: HostInode) -> bool {
         self.terminal.as_ref().is_some_and(|terminal| terminal.files.contains(&file))
     }
 
     /// Handles an `ioctl` on the terminal.
-    pub fn control_terminal(&mut self, tid: Tid, request: TerminalRequest, arg: Address) -> Result<(), Errno> {
+    pub fn control_terminal(&mut self, tid: Tid, request: u64, arg: Address) -> Handled {
         let memory = self.tasks.process_of(tid).memory.as_user(tid);
         let terminal = self.terminal.as_mut().ok_or(Errno::NOTTY)?;
+        let bytes = if matches!(request, TCGETS | TCSETS | TCSETSW | TCSETSF) { TERMIOS_BYTES } else { TERMIOS2_BYTES };
         match request {
-            TerminalRequest::GetSettings { bytes } => memory.write_bytes(arg, &terminal.settings[..bytes])?,
-            TerminalRequest::SetSettings { bytes } => {
-                terminal.settings[..bytes].copy_from_slice(&memory.read_bytes(arg, bytes)?);
-            }
-            TerminalRequest::GetSize => memory.write(arg, &terminal.size)?,
-            TerminalRequest::SetSize => terminal.size = memory.read(arg)?,
-            TerminalRequest::ControlQueues => {}
+            TIOCGWINSZ => memory.write(arg, &terminal.size)?,
+            TIOCSWINSZ => terminal.size = memory.read(arg)?,
+            // `tcdrain`, `tcflow` and `tcflush`. Output is never pending, and a line counts as typed when it is read.
+            TCSBRK | TCXONC | TCFLSH => {}
+            TCGETS | TCGETS2 => memory.write_bytes(arg, &terminal.settings[..bytes])?,
+            _ => terminal.settings[..bytes].copy_from_slice(&memory.read_bytes(arg, bytes)?),
         }
-        Ok(())
+        Ok(SyscallAction::Return(0))
     }
 
     /// Queues a line for the program's stdin, which need not be a terminal.

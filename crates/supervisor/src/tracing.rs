@@ -38,16 +38,6 @@ impl Signal {
     pub fn may_stop_process(self) -> bool {
         [libc::SIGSTOP, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU].contains(&self.0)
     }
-
-    /// Resumes a thread with this signal.
-    pub fn deliver(self, tid: Tid) -> io::Result<()> {
-        ptrace::cont(tid.as_pid(), self.0)
-    }
-
-    /// Resumes a thread with this signal, until it has entered the handler or run one instruction.
-    pub fn deliver_and_step(self, tid: Tid) -> io::Result<()> {
-        ptrace::step(tid.as_pid(), self.0)
-    }
 }
 
 /// Replaces the `siginfo` of the signal at which a thread has stopped.
@@ -86,6 +76,15 @@ pub enum TraceEvent {
     Stop(WaitStatus),
     /// The watchdog has stopped it because it has computed for long.
     Interrupt,
+}
+
+/// What follows an event that the program must not notice, such as the hit of a breakpoint.
+pub enum Sequel {
+    Resume,
+    /// The thread has had another event meanwhile.
+    Handle(TraceEvent),
+    /// It has been parked, preempted or held, or the node cannot continue.
+    EndTurn,
 }
 
 impl WaitStatus {

@@ -12,7 +12,7 @@ use crate::abi::Address;
 use crate::disk::UNNAMED;
 use crate::disk::syncs::SyncEnd;
 use crate::ids::Tid;
-use crate::process::{Mapping, shared_mappings_in};
+use crate::maps::{Mapping, shared_mappings_in};
 use crate::state::Supervisor;
 use crate::tasks::Tasks;
 
@@ -24,9 +24,9 @@ pub fn is_mapped_by(tasks: &Tasks) -> impl Fn(HostInode) -> bool {
     let numbers = LazyCell::new(|| {
         let threads = tasks.processes().filter_map(|(_, process)| process.threads.first());
         let mappings = threads.flat_map(|tid| shared_mappings_in(tid.as_pid(), 0..u64::MAX));
-        mappings.filter_map(|mapping| mapping.inode_number()).collect::<BTreeSet<_>>()
+        mappings.map(|mapping| mapping.inode).collect::<BTreeSet<_>>()
     });
-    move |HostInode(_, number)| numbers.contains(&number)
+    move |file| numbers.contains(&file.inode)
 }
 
 impl Supervisor {
@@ -50,7 +50,7 @@ impl Supervisor {
         let file = self.disk.as_ref().and_then(|disk| {
             let path = Path::new(mapping.path.as_ref()?);
             let name = disk.name_of_real(path)?;
-            let by_number = || Some(HostInode(fs::metadata(&disk.root).ok()?.dev(), mapping.inode_number()?));
+            let by_number = || Some(HostInode { device: fs::metadata(&disk.root).ok()?.dev(), inode: mapping.inode });
             Some((fs::metadata(path).ok().map(|file| HostInode::of(&file)).or_else(by_number)?, name))
         });
         let Some((file, name)) = file else { return SyncEnd::default() };

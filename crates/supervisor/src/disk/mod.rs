@@ -26,13 +26,10 @@ use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
-use splitbrain_disk::{
-    CallLabel, FileNotes, HostInode, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog,
-};
+use splitbrain_disk::{CallLabel, FileNotes, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog};
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
-use crate::machine::inodes::InodeKey;
 use crate::time::Nanoseconds;
 
 /// The name of the data directory itself.
@@ -48,7 +45,7 @@ pub struct Disk {
     root: PathBuf,
     log_file: PathBuf,
     log: UndoLog,
-    notes: FileNotes,
+    pub notes: FileNotes,
     faults: ActiveDiskFaults,
     pub may_fail_reads: bool,
     /// The number of the last call.
@@ -71,10 +68,6 @@ pub struct Disk {
 /// Returns a call that has no number and no details yet.
 fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
     DiskCall { number: None, operation, file: file.to_owned(), to: None, offset: None, bytes: None, fault: None }
-}
-
-fn inode_of(file: &Descriptor) -> HostInode {
-    HostInode(file.inode.device, file.inode.inode)
 }
 
 /// Returns the path that the kernel has for a file.
@@ -177,11 +170,6 @@ impl Disk {
 
     pub fn take_gaps(&mut self) -> Vec<Gap> {
         std::mem::take(&mut self.unreported_gaps)
-    }
-
-    /// Notes that the inode of a new file, anywhere, may have belonged to another one.
-    pub fn note_new_inode(&mut self, InodeKey { device, inode }: InodeKey) {
-        self.notes.forget(HostInode(device, inode));
     }
 
     fn fails(&self, access: DiskAccess, file: &str) -> bool {

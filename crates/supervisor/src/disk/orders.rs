@@ -8,7 +8,6 @@ use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_disk::{HostInode, UndoLog};
 
 use crate::disk::{Disk, NOTES_FILE, gaps};
-use crate::machine::inodes::InodeKey;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 
@@ -75,8 +74,8 @@ impl Supervisor {
                 answer.extend(gaps.into_iter().map(Observation::Gap).map(SupervisorEvent::Observed));
                 let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));
                 let loss = disk.take_log().lose_power(&disk.root, tearing)?;
-                for HostInode(device, inode) in loss.restored {
-                    self.note_created(InodeKey { device, inode });
+                for inode in loss.restored {
+                    self.note_created(inode);
                 }
                 self.inodes.end_step();
                 if let Some(disk) = &self.disk {

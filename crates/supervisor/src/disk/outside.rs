@@ -13,7 +13,7 @@ use splitbrain_disk::{Actor, HostInode, LogLimit, OutsideFiles, OutsideUse, Sync
 
 use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::writes::RequestedWrite;
-use crate::disk::{Disk, gaps, inode_of, real_path};
+use crate::disk::{Disk, gaps, real_path};
 use crate::ids::{Fd, Tid};
 use crate::network::is_script_command;
 use crate::state::Supervisor;
@@ -99,7 +99,7 @@ impl Supervisor {
     }
 
     pub(super) fn note_outside_write(&mut self, tid: Tid, file: &Descriptor, request: &RequestedWrite) {
-        let (inode, writer) = (inode_of(file), self.actor_of(tid));
+        let (inode, writer) = (file.inode, self.actor_of(tid));
         let Some(outside) = self.outside_files() else { return };
         let is_stderr = || fs::metadata(fd_link(tid, STDERR)).is_ok_and(|stderr| HostInode::of(&stderr) == inode);
         if !outside.has_unsynced_data(inode) && is_stderr() {

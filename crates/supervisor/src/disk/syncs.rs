@@ -12,9 +12,8 @@ use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
 use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
 use crate::disk::mappings::is_mapped_by;
-use crate::disk::{Disk, ROOT, UNNAMED, call_on, inode_of};
+use crate::disk::{Disk, ROOT, UNNAMED, call_on};
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::mounts::{self, Mount};
 use crate::registers::failure;
 use crate::state::Supervisor;
@@ -113,10 +112,9 @@ impl Supervisor {
 
     /// A file that a process has written to stays in its descriptor table until it is closed.
     pub(super) fn note_closed_files(&mut self) {
-        let is_open = |HostInode(device, inode)| {
+        let is_open = |inode| {
             let mut processes = self.tasks.processes().filter(|(_, process)| !process.is_zombie);
-            processes
-                .any(|(_, it)| it.descriptors.entries().iter().any(|file| file.inode == InodeKey { device, inode }))
+            processes.any(|(_, it)| it.descriptors.entries().iter().any(|file| file.inode == inode))
         };
         if let Some(disk) = &mut self.disk {
             disk.log.note_closed(is_open);
@@ -169,7 +167,7 @@ impl Supervisor {
     }
 
     pub fn sync_open_file(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
-        let inode = inode_of(file);
+        let inode = file.inode;
         let is_directory = matches!(file.kind, FileKind::Directory);
         self.sync_through(tid, file, if is_directory { SyncTarget::Directory(inode) } else { SyncTarget::File(inode) })
     }

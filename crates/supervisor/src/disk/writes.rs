@@ -17,7 +17,7 @@ use crate::action::{Handled, OnExit, execute};
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::names::DiskChange;
 use crate::disk::syncs::SyncEnd;
-use crate::disk::{Disk, call_on, inode_of};
+use crate::disk::{Disk, call_on};
 use crate::ids::{Fd, Tid};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
@@ -127,7 +127,7 @@ impl Supervisor {
         file: &Descriptor,
         request: impl FnOnce(&Self) -> Option<RequestedWrite>,
     ) -> Result<Option<DiskWrite>, Errno> {
-        if self.follows_outside(inode_of(file)) && self.name_on_disk(tid, file).is_none() {
+        if self.follows_outside(file.inode) && self.name_on_disk(tid, file).is_none() {
             if let Some(request) = request(self) {
                 self.note_outside_write(tid, file, &request);
             }
@@ -169,7 +169,7 @@ impl Supervisor {
             disk.record(change, label);
         }
         let file = is_synchronous.then(|| self.descriptor(tid, fd))?.ok()?;
-        Some(self.sync_through(tid, &file, SyncTarget::FileRange { file: inode_of(&file), start, end }))
+        Some(self.sync_through(tid, &file, SyncTarget::FileRange { file: file.inode, start, end }))
     }
 
     /// Notes a write of a process that does not reveal its files. Its standard streams are taken for what they were.
@@ -243,8 +243,8 @@ impl Supervisor {
 
     /// Notes a read, and fails if reads of the file fail.
     pub fn check_disk_read(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
-        if self.follows_outside(inode_of(file)) {
-            self.note_outside_read(tid, inode_of(file), fd_link(tid, file.fd).as_ref());
+        if self.follows_outside(file.inode) {
+            self.note_outside_read(tid, file.inode, fd_link(tid, file.fd).as_ref());
         }
         let Some(disk) = self.disk.as_mut().filter(|disk| !disk.faults.failing.is_empty()) else { return Ok(()) };
         let Some(name) = disk.name_of_open(tid, file).filter(|name| disk.fails(DiskAccess::Reads, name)) else {

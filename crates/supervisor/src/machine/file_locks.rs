@@ -9,13 +9,13 @@ use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt as _;
 
 use nix::libc;
+use splitbrain_disk::HostInode;
 
 use crate::abi::Flock;
 use crate::descriptors::{fd_link, open_fds};
 use crate::ids::{Fd, Pid, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::paths::HostPath;
-use crate::process::fdinfo_field;
+use crate::process::{fdinfo, fdinfo_field};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::wait::Channel;
@@ -34,7 +34,7 @@ struct HeldLock {
 /// The record lock that a thread asks for with `F_SETLKW`.
 struct LockRequest {
     pid: Pid,
-    file: InodeKey,
+    file: HostInode,
     is_exclusive: bool,
     bytes: RangeInclusive<i64>,
 }
@@ -103,7 +103,7 @@ impl Supervisor {
             _ => start.checked_add(l_len)?..=start - 1,
         };
         let is_exclusive = i32::from(l_type) == libc::F_WRLCK;
-        let request = LockRequest { pid: self.tasks[tid].pid, file: InodeKey::of(&file), is_exclusive, bytes };
+        let request = LockRequest { pid: self.tasks[tid].pid, file: HostInode::of(&file), is_exclusive, bytes };
         (is_exclusive || i32::from(l_type) == libc::F_RDLCK).then_some(request)
     }
 }
@@ -116,7 +116,7 @@ impl LockRequest {
             lock.class == "POSIX"
                 && (lock.is_exclusive || self.is_exclusive)
                 && lock.bytes.start().max(self.bytes.start()) <= lock.bytes.end().min(self.bytes.end())
-                && fs::metadata(fd_link(tid, lock.fd)).is_ok_and(|file| InodeKey::of(&file) == self.file)
+                && fs::metadata(fd_link(tid, lock.fd)).is_ok_and(|file| HostInode::of(&file) == self.file)
         };
         holder != self.pid && locks_of(tid).iter().any(conflicts)
     }
@@ -131,9 +131,6 @@ fn locks_of(tid: Tid) -> Vec<HeldLock> {
         let bytes = start.parse().ok()?..=end.parse().unwrap_or(i64::MAX);
         Some(HeldLock { fd, class: class.to_owned(), is_exclusive: access == "WRITE", owner: owner.to_owned(), bytes })
     };
-    let of_fd = |fd| {
-        let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).unwrap_or_default();
-        info.lines().filter_map(|line| parse(fd, line)).collect::<Vec<_>>()
-    };
+    let of_fd = |fd| fdinfo(tid, fd).lines().filter_map(|line| parse(fd, line)).collect::<Vec<_>>();
     open_fds(tid).into_iter().flat_map(of_fd).collect()
 }

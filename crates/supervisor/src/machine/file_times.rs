@@ -11,8 +11,9 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 
 use rustix::fs::{Timespec, Timestamps};
+use splitbrain_disk::HostInode;
 
-use crate::machine::inodes::{FileTimes, InodeKey, Record};
+use crate::machine::inodes::{FileTimes, Record};
 use crate::state::Supervisor;
 use crate::time::{ClockId, MICROSECOND, SECOND};
 
@@ -24,9 +25,9 @@ const FIRST_ORDERED_SECOND: i64 = 1_600_000_000;
 impl Supervisor {
     /// Returns the times of a file for a program that asks.
     pub fn read_file_times(&mut self, file: &Metadata) -> FileTimes {
-        self.inodes.record(InodeKey::of(file)).was_read = true;
+        self.inodes.record(HostInode::of(file)).was_read = true;
         let times = self.file_times(file);
-        if file.is_file() && self.inodes.record(InodeKey::of(file)).times.is_none() {
+        if file.is_file() && self.inodes.record(HostInode::of(file)).times.is_none() {
             let last_access = Timespec { tv_sec: file.atime(), tv_nsec: file.atime_nsec() };
             let last_modification = Timespec { tv_sec: file.mtime(), tv_nsec: file.mtime_nsec() };
             self.inodes.hidden_times.insert(times.modify, Timestamps { last_access, last_modification });
@@ -39,7 +40,7 @@ impl Supervisor {
         let is_stored = file.is_file() && self.inodes.mounts.of_device(file.dev()).is_persistent();
         let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
         let boot = self.boot_date().cast_signed();
-        let record = self.inodes.record(InodeKey::of(file));
+        let record = self.inodes.record(HostInode::of(file));
         record.times.unwrap_or(FileTimes::all(match is_stored {
             false => boot,
             true if record.needs_real_date || real < FIRST_HIDDEN_DATE.min(boot) => real,
@@ -49,7 +50,7 @@ impl Supervisor {
 
     /// Returns the date of a change to a file. If a program has seen this very date on the file, the
     /// change takes a microsecond. Otherwise a cache that compares times would miss it.
-    fn date_of_change(&mut self, key: InodeKey) -> i64 {
+    fn date_of_change(&mut self, key: HostInode) -> i64 {
         let date = self.clock.read(ClockId::REALTIME).cast_signed();
         let record = self.inodes.record(key);
         if std::mem::take(&mut record.was_read) && record.times.is_some_and(|times| times.change == date) {
@@ -58,9 +59,9 @@ impl Supervisor {
         self.clock.read(ClockId::REALTIME).cast_signed()
     }
 
-    pub fn note_created(&mut self, key: InodeKey) {
+    pub fn note_created(&mut self, key: HostInode) {
         if let Some(disk) = &mut self.disk {
-            disk.note_new_inode(key);
+            disk.notes.forget(key);
         }
         let times = FileTimes::all(self.clock.read(ClockId::REALTIME).cast_signed());
         self.inodes.last_created += 1;
@@ -69,7 +70,7 @@ impl Supervisor {
     }
 
     /// Notes a change of the content of a file, or of the entries of a directory.
-    pub fn note_modified(&mut self, key: InodeKey) {
+    pub fn note_modified(&mut self, key: HostInode) {
         let date = self.date_of_change(key);
         let times = self.inodes.changed_record(key).times.get_or_insert(FileTimes::all(date));
         (times.modify, times.change) = (date, date);
@@ -77,7 +78,7 @@ impl Supervisor {
 
     /// Notes a change of the inode. `file` is its state before, and `edit` gets the date of the change.
     pub fn note_changed(&mut self, file: &Metadata, edit: impl FnOnce(&mut FileTimes, i64)) {
-        let (mut times, key) = (self.file_times(file), InodeKey::of(file));
+        let (mut times, key) = (self.file_times(file), HostInode::of(file));
         times.change = self.date_of_change(key);
         let date = times.change;
         edit(&mut times, date);
@@ -88,15 +89,15 @@ impl Supervisor {
     pub fn note_unlinked(&mut self, file: &Metadata) {
         self.note_outside_removal(file);
         self.note_changed(file, |_, _| ());
-        self.inodes.changed_record(InodeKey::of(file)).is_deleted = file.is_dir() || file.nlink() <= 1;
+        self.inodes.changed_record(HostInode::of(file)).is_deleted = file.is_dir() || file.nlink() <= 1;
     }
 
     /// Fixes the times of a file that was opened for writing. A write through a mapping changes the real
     /// ones without a syscall.
     pub fn note_opened_for_writing(&mut self, file: &Metadata) {
         let times = self.file_times(file);
-        if self.inodes.record(InodeKey::of(file)).times.is_none() {
-            self.inodes.changed_record(InodeKey::of(file)).times = Some(times);
+        if self.inodes.record(HostInode::of(file)).times.is_none() {
+            self.inodes.changed_record(HostInode::of(file)).times = Some(times);
         }
     }
 }

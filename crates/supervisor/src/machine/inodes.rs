@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_disk::HostInode;
 use splitbrain_host::original_file::OriginalFile;
 
 use crate::machine::journal::{Journal, JournalEntry};
@@ -19,19 +20,6 @@ const FIRST_NAMED_NUMBER: u64 = 1 << 51;
 /// The tools for these files ignore nanoseconds, and most compare the real date with one in a cache.
 const EXTENSIONS_WITH_REAL_DATE: [&str; 12] =
     ["py", "jar", "java", "kt", "scala", "clj", "erl", "hrl", "ex", "exs", "rb", "ts"];
-
-/// The host's device and inode number of a file.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct InodeKey {
-    pub device: u64,
-    pub inode: u64,
-}
-
-impl InodeKey {
-    pub fn of(file: &Metadata) -> Self {
-        Self { device: file.dev(), inode: file.ino() }
-    }
-}
 
 /// The times of a file, in nanoseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +52,7 @@ pub(super) struct Record {
 pub struct Inodes {
     pub(super) node: NodeName,
     pub mounts: Mounts,
-    records: BTreeMap<InodeKey, Record>,
+    records: BTreeMap<HostInode, Record>,
     /// How many files have got their number from each name, by the hash of that.
     namesakes: BTreeMap<u64, u64>,
     pub(super) last_created: u64,
@@ -76,7 +64,7 @@ pub struct Inodes {
     /// The user's files that this node has removed, by length.
     pub(super) removed_originals: BTreeMap<u64, Vec<OriginalFile>>,
     /// What has changed in this step.
-    changed: BTreeSet<InodeKey>,
+    changed: BTreeSet<HostInode>,
     has_read_journal: bool,
 }
 
@@ -107,7 +95,7 @@ impl Inodes {
 
     /// Returns the virtual number of a file. At first sight it is derived from `name`, so that it does not
     /// depend on which other files the host has.
-    pub fn number(&mut self, key: InodeKey, name: impl FnOnce() -> String) -> u64 {
+    pub fn number(&mut self, key: HostInode, name: impl FnOnce() -> String) -> u64 {
         if let Some(number) = self.record(key).number {
             return number;
         }
@@ -120,23 +108,23 @@ impl Inodes {
         *self.record(key).number.insert(number)
     }
 
-    pub fn known_number(&mut self, key: InodeKey) -> Option<u64> {
+    pub fn known_number(&mut self, key: HostInode) -> Option<u64> {
         Some(self.record(key)).filter(|record| !record.is_deleted)?.number
     }
 
     /// Returns whether a node has created a file in this run.
-    pub fn was_created(&self, key: InodeKey) -> bool {
+    pub fn was_created(&self, key: HostInode) -> bool {
         self.records.get(&key).is_some_and(|record| record.number.is_some_and(|number| number < FIRST_NAMED_NUMBER))
     }
 
     /// Returns whether a node has created or changed a file in this run.
-    pub fn was_changed(&mut self, key: InodeKey) -> bool {
+    pub fn was_changed(&mut self, key: HostInode) -> bool {
         self.record(key).times.is_some()
     }
 
     /// Drops what is known about a deleted file whose inode now belongs to `file`.
     pub fn forget_predecessor(&mut self, file: &Metadata) {
-        let record = self.record(InodeKey::of(file));
+        let record = self.record(HostInode::of(file));
         if record.is_deleted && file.nlink() > 0 {
             *record = Record::default();
         }
@@ -157,10 +145,10 @@ impl Inodes {
         }));
     }
 
-    pub(super) fn record(&mut self, key: InodeKey) -> &mut Record {
+    pub(super) fn record(&mut self, key: HostInode) -> &mut Record {
         if !std::mem::replace(&mut self.has_read_journal, true) {
             for entry in self.journal.as_mut().map(Journal::read_new).unwrap_or_default() {
-                let record = self.records.entry(InodeKey { device: entry.device, inode: entry.inode }).or_default();
+                let record = self.records.entry(HostInode { device: entry.device, inode: entry.inode }).or_default();
                 let [access, modify, change, birth] = entry.times;
                 record.times = Some(FileTimes { access, modify, change, birth });
                 record.is_deleted = entry.is_deleted != 0;
@@ -170,7 +158,7 @@ impl Inodes {
         self.records.entry(key).or_default()
     }
 
-    pub(super) fn changed_record(&mut self, key: InodeKey) -> &mut Record {
+    pub(super) fn changed_record(&mut self, key: HostInode) -> &mut Record {
         self.changed.insert(key);
         self.record(key)
     }

@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use crate::abi::{Plain as _, plain_structs};
+use crate::abi::{Plain as _, encode_all, plain_structs};
 
 /// How many entries are read with one syscall.
 const ENTRIES_PER_READ: usize = 256;
@@ -54,7 +54,7 @@ impl Journal {
     }
 
     pub fn append(&mut self, entries: impl Iterator<Item = JournalEntry>) {
-        let bytes: Vec<_> = entries.flat_map(JournalEntry::to_bytes).collect();
+        let bytes = encode_all(&entries.collect::<Vec<_>>());
         // If the disk is full, the master reports that. The other nodes then see the host's file times.
         let _ = self.file.write_all(&bytes);
     }

@@ -13,6 +13,7 @@ use crate::machine::inodes::number_of_name;
 use crate::machine::limits::Limits;
 use crate::machine::mounts::{mountinfo, mounts};
 use crate::machine::virtual_files::{Content, VirtualEntry};
+use crate::maps::{Mapping, mappings_in};
 use crate::state::Supervisor;
 use crate::time::{CLOCK_TICK, SECOND, UPTIME_SECONDS};
 use crate::wait::WaitReason;
@@ -51,11 +52,11 @@ const FILES: [(&str, Compute); 17] = [
     ("io", |_, _, _| IO.to_owned()),
     ("limits", |it, task, _| it.tasks[task.pid].limits.table()),
     ("loginuid", |_, _, _| u32::MAX.to_string()),
-    ("maps", |_, _, real| mappings(real).map(|(line, _)| line).collect()),
+    ("maps", |_, task, _| mappings(task).map(|(line, _)| line).collect()),
     ("mountinfo", |_, _, _| mountinfo()),
     ("mounts", |_, _, _| mounts()),
     ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
-    ("smaps", |_, _, real| mappings(real).map(|(line, kib)| line + &usage(kib, 0)).collect()),
+    ("smaps", |_, task, _| mappings(task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
     ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_PAGES * PAGE_KIB))),
     ("stat", |it, task, real| it.stat_line(task, &read(real, "stat")).unwrap_or_default()),
     ("statm", |_, _, _| format!("{VIRTUAL_PAGES} {RESIDENT_PAGES} 0 0 0 {RESIDENT_PAGES} 0\n")),
@@ -285,21 +286,16 @@ fn read(directory: &str, name: &str) -> String {
 }
 
 /// Returns the lines of `maps` without the host's device and inode numbers, and the size of each mapping in KiB.
-fn mappings(directory: &str) -> impl Iterator<Item = (String, u64)> {
-    let masked = |line: &str| {
-        // "7f00-7f10 rw-s 00001000 00:01 1025     /dev/shm/name"
-        let [range, access, offset, _, inode, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..] else { return None };
-        let (start, end) = range.split_once('-')?;
-        let kib = (u64::from_str_radix(end, 16).ok()? - u64::from_str_radix(start, 16).ok()?) / 1_024;
-        let path = path.trim_start();
-        let file = match inode {
-            "0" => "00:00 0".to_owned(),
-            _ => format!("08:00 {}", number_of_name(path.rsplit('/').next()?)),
-        };
-        let start = format!("{range} {access} {offset} {file} ");
-        Some((if path.is_empty() { start + "\n" } else { format!("{start:73}{path}\n") }, kib))
-    };
-    read(directory, "maps").lines().filter_map(masked).collect::<Vec<_>>().into_iter()
+fn mappings(task: Task) -> impl Iterator<Item = (String, u64)> {
+    mappings_in(task.tid.as_pid(), &(0..u64::MAX)).into_iter().map(|mapping| {
+        let Mapping { addresses, access, offset, inode, .. } = mapping;
+        let path = mapping.path.unwrap_or_default();
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let file = if inode == 0 { "00:00 0".to_owned() } else { format!("08:00 {}", number_of_name(name)) };
+        let start = format!("{:08x}-{:08x} {access} {offset:08x} {file} ", addresses.start, addresses.end);
+        let line = if path.is_empty() { start + "\n" } else { format!("{start:73}{path}\n") };
+        (line, (addresses.end - addresses.start) / 1_024)
+    })
 }
 
 fn usage(size_kib: u64, resident_kib: u64) -> String {

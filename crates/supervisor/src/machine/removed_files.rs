@@ -6,10 +6,10 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::wire::DATA_FOLDER;
+use splitbrain_disk::HostInode;
 use splitbrain_host::fixed_modes;
 use splitbrain_host::original_file::{Fingerprint, OriginalFile, REMOVED_FILES, removed_data_directory};
 
-use crate::machine::inodes::InodeKey;
 use crate::state::Supervisor;
 
 /// With how many removed originals of its length a file is compared, latest first. Each comparison reads it.
@@ -20,7 +20,7 @@ impl Supervisor {
     pub fn report_removal(&mut self, path: &Path, file: &Metadata) {
         // After an error, the master still knows the files that it has listed.
         if file.is_file()
-            && !self.inodes.was_created(InodeKey::of(file))
+            && !self.inodes.was_created(HostInode::of(file))
             && let Some(nodes) = &self.inodes.directory_of_nodes
             && let Ok(path) = path.canonicalize()
             && nodes.canonicalize().is_ok_and(|nodes| !path.starts_with(nodes))
@@ -43,7 +43,7 @@ impl Supervisor {
         let data = std::env::var_os(DATA_FOLDER).map(PathBuf::from);
         let (Some(data), Some(nodes)) = (data, &self.inodes.directory_of_nodes) else { return Ok(()) };
         let was_renamed =
-            !self.inodes.was_created(InodeKey::of(file)) && file.created().ok() < data.metadata()?.created().ok();
+            !self.inodes.was_created(HostInode::of(file)) && file.created().ok() < data.metadata()?.created().ok();
         let originals = self.inodes.removed_originals.get(&file.len()).map_or(&[][..], Vec::as_slice);
         if (!was_renamed && originals.is_empty()) || data.is_symlink() {
             return Ok(());

@@ -11,11 +11,11 @@ use std::sync::LazyLock;
 
 use nix::libc;
 use rustix::fs::{MemfdFlags, memfd_create};
+use splitbrain_disk::HostInode;
 
 use crate::action::{Handled, on_success};
-use crate::descriptors::{fd_link, open_fds};
+use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::{Content, Substitute, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -55,7 +55,7 @@ impl Supervisor {
             Content::Uuid => backing.write_all_at(uuid_line(&self.random.bytes(16)).as_bytes(), 0)?,
             Content::Assertions | Content::Directory(_) | Content::Link(_) => {}
         }
-        let key = InodeKey::of(&backing.metadata()?);
+        let key = HostInode::of(&backing.metadata()?);
         let substitute = Rc::new(Substitute { file, backing });
         if matches!(substitute.file.content, Content::Assertions) {
             self.assertions.add(Rc::clone(&substitute));
@@ -68,9 +68,8 @@ impl Supervisor {
     }
 
     fn drop_closed_substitutes(&mut self) {
-        let leaders = self.tasks.live_processes().into_iter().map(Tid::leader_of);
-        let links = leaders.flat_map(|tid| open_fds(tid).into_iter().map(move |fd| fd_link(tid, fd)));
-        let open: BTreeSet<_> = links.filter_map(|link| fs::metadata(link).ok()).map(|it| InodeKey::of(&it)).collect();
+        let files = self.tasks.all_fds().flat_map(|(tid, fd)| fs::metadata(fd_link(tid, fd)));
+        let open: BTreeSet<_> = files.map(|file| HostInode::of(&file)).collect();
         self.substitutes.by_inode.retain(|key, _| open.contains(key));
         self.substitutes.open_at_last_sweep = self.substitutes.by_inode.len();
     }

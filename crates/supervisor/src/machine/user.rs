@@ -6,8 +6,8 @@ use std::os::unix::fs::MetadataExt as _;
 
 use nix::libc;
 use splitbrain_container::{NodeUser, PRIVATE_DIRECTORIES};
+use splitbrain_disk::HostInode;
 
-use crate::machine::inodes::InodeKey;
 use crate::machine::paths::HostPath;
 use crate::state::Supervisor;
 
@@ -26,7 +26,7 @@ impl Supervisor {
     /// write to installed files, and the JVM and Erlang ask about each one that they load.
     pub fn appears_read_only(&self, path: &HostPath) -> bool {
         let Some(file) = self.user().and_then(|_| path.metadata().ok()) else { return false };
-        if file.mode() & libc::S_IWOTH != 0 || self.inodes.was_created(InodeKey::of(&file)) {
+        if file.mode() & libc::S_IWOTH != 0 || self.inodes.was_created(HostInode::of(&file)) {
             return false;
         }
         let start = self.network().config.working_directory.as_ref().and_then(|path| fs::canonicalize(path).ok());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::rc::Rc;
 
-use crate::machine::inodes::InodeKey;
+use splitbrain_disk::HostInode;
 
 /// A file that exists only in the supervisor.
 #[derive(Clone, Debug)]
@@ -44,12 +44,12 @@ pub struct Substitute {
 /// The substitutes of a node.
 #[derive(Default)]
 pub struct Substitutes {
-    pub(super) by_inode: BTreeMap<InodeKey, Rc<Substitute>>,
+    pub(super) by_inode: BTreeMap<HostInode, Rc<Substitute>>,
     pub(super) open_at_last_sweep: usize,
 }
 
 impl Substitutes {
     pub fn find(&self, file: &Metadata) -> Option<Rc<Substitute>> {
-        self.by_inode.get(&InodeKey::of(file)).cloned()
+        self.by_inode.get(&HostInode::of(file)).cloned()
     }
 }

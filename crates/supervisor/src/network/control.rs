@@ -13,10 +13,10 @@ use splitbrain_core::trace::{packet_body, packet_in_body};
 use splitbrain_core::wire::control::Init;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, SupervisorOrder, output_files};
+use splitbrain_disk::HostInode;
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
-use crate::machine::inodes::InodeKey;
 use crate::network::{Network, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
@@ -102,7 +102,7 @@ impl Supervisor {
         let output = File::create(output)?;
         let errors = if errors_apart { File::create(errors)? } else { output.try_clone()? };
         for file in [&output, &errors] {
-            self.note_created(InodeKey::of(&file.metadata()?));
+            self.note_created(HostInode::of(&file.metadata()?));
         }
         let virtual_pid = self.tasks.allocate_virtual_pid();
         let pid = self.spawn(words, [stdin, output.into(), errors.into()], virtual_pid, None)?;

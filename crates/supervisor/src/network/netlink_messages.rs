@@ -9,10 +9,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_core::ip::octets_of;
+use splitbrain_net::{Family, SocketProtocol};
 
 use crate::abi::{Plain, plain_structs};
 use crate::network::interfaces::{Interface, PREFIX_LENGTH, QUEUE_LENGTH};
-use crate::network::socket_table::{SocketRow, TableKind};
+use crate::network::socket_table::SocketRow;
 use crate::state::Supervisor;
 
 const HEADER_BYTES: usize = size_of::<Nlmsghdr>();
@@ -86,15 +87,11 @@ impl Supervisor {
                 Ok(rows) => (rows, 0),
                 Err(errno) => (vec![status(errno.raw_os_error(), &bytes[..HEADER_BYTES + payload.len()])], 0),
             };
-            datagrams.extend(replies.into_iter().map(|(nlmsg_type, payload)| {
+            for (nlmsg_type, payload) in replies {
                 let nlmsg_len = (HEADER_BYTES + payload.len()) as u32;
-                [
-                    Nlmsghdr { nlmsg_len, nlmsg_type, nlmsg_flags: flags as u16, nlmsg_pid: port_id, ..header }
-                        .to_bytes(),
-                    payload,
-                ]
-                .concat()
-            }));
+                let reply = Nlmsghdr { nlmsg_len, nlmsg_type, nlmsg_flags: flags as u16, nlmsg_pid: port_id, ..header };
+                datagrams.push([reply.to_bytes(), payload].concat());
+            }
             bytes = bytes.get((header.nlmsg_len as usize).next_multiple_of(ALIGNMENT)..).unwrap_or_default();
         }
         datagrams
@@ -102,11 +99,12 @@ impl Supervisor {
 
     fn answer_sock_diag(&mut self, request: &Request<'_>) -> Result<Vec<Message>, Errno> {
         let [family, protocol, ..] = *request.payload else { return Err(Errno::INVAL) };
-        let kind = match (i32::from(family), i32::from(protocol)) {
+        let (protocol, ip_family) = match (i32::from(family), i32::from(protocol)) {
             _ if request.kind != SOCK_DIAG_BY_FAMILY => return Err(Errno::OPNOTSUPP),
-            (family @ (libc::AF_INET | libc::AF_INET6), protocol @ (libc::IPPROTO_TCP | libc::IPPROTO_UDP)) => {
-                TableKind { is_stream: protocol == libc::IPPROTO_TCP, is_v6: family == libc::AF_INET6 }
-            }
+            (libc::AF_INET, libc::IPPROTO_TCP) => (SocketProtocol::Tcp, Family::V4),
+            (libc::AF_INET, libc::IPPROTO_UDP) => (SocketProtocol::Udp, Family::V4),
+            (libc::AF_INET6, libc::IPPROTO_TCP) => (SocketProtocol::Tcp, Family::V6),
+            (libc::AF_INET6, libc::IPPROTO_UDP) => (SocketProtocol::Udp, Family::V6),
             _ => return Err(Errno::NOENT),
         };
         if !request.is_dump || request.payload.len() != DIAG_REQUEST_BYTES {
@@ -115,8 +113,8 @@ impl Supervisor {
         let (states, ports) = (u32::decode(&request.payload[4..]), <[[u8; 2]; 2]>::decode(&request.payload[8..]));
         let has_ports =
             |row: &SocketRow| (0..2).all(|end| [0, row.ends[end].port()].contains(&u16::from_be_bytes(ports[end])));
-        let rows =
-            self.socket_table(kind).into_iter().filter(|row| states >> row.state as u8 & 1 == 1 && has_ports(row));
+        let rows = self.socket_table(protocol, ip_family).into_iter();
+        let rows = rows.filter(|row| states >> row.state as u8 & 1 == 1 && has_ports(row));
         Ok(rows.map(|row| (SOCK_DIAG_BY_FAMILY, inet_diag_msg(family, &row))).collect())
     }
 }
@@ -139,13 +137,9 @@ fn answer_route(interfaces: &[Interface], request: &Request<'_>) -> Result<Vec<M
             Ok(vec![link(found.ok_or(Errno::NODEV)?)])
         }
         libc::RTM_GETADDR if request.is_dump => Ok(addresses.map(|(it, own)| address(it, own)).collect()),
-        libc::RTM_GETROUTE if request.is_dump => Ok(addresses
-            .filter(|(it, _)| !it.is_loopback())
-            .map(|(it, own)| {
-                let (network, length) = network_of(it, own);
-                route(it, own, network, length)
-            })
-            .collect()),
+        libc::RTM_GETROUTE if request.is_dump => {
+            Ok(addresses.filter(|(it, _)| !it.is_loopback()).map(|(it, own)| route(it, own, None)).collect())
+        }
         libc::RTM_GETROUTE => {
             route_to(interfaces, request.attribute(ROUTE_BYTES, libc::RTA_DST).ok_or(Errno::NETUNREACH)?)
         }
@@ -166,7 +160,7 @@ fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<Message>
         destination.starts_with(&octets_of(network)[..usize::from(length / 8)])
     };
     let interface = interfaces.iter().find(reaches).ok_or(Errno::NETUNREACH)?;
-    Ok(vec![route(interface, own(interface), to, destination.len() as u8 * 8)])
+    Ok(vec![route(interface, own(interface), Some(to))])
 }
 
 fn family_of(address: IpAddr) -> u8 {
@@ -221,22 +215,12 @@ fn address(interface: &Interface, own: IpAddr) -> Message {
     (libc::RTM_NEWADDR, with_attributes([start.to_bytes(), interface.index.to_bytes()].concat(), &attributes))
 }
 
-fn route(interface: &Interface, own: IpAddr, destination: IpAddr, length: u8) -> Message {
+/// Returns the route to a host, or else to the network of the interface.
+fn route(interface: &Interface, own: IpAddr, host: Option<IpAddr>) -> Message {
+    let (destination, length) = host.map_or(network_of(interface, own), |host| (host, octets_of(host).len() as u8 * 8));
     let scope = if own.is_ipv4() { libc::RT_SCOPE_LINK } else { libc::RT_SCOPE_UNIVERSE };
-    let rtmsg = vec![
-        family_of(own),
-        length,
-        0,
-        0,
-        libc::RT_TABLE_MAIN,
-        libc::RTPROT_KERNEL,
-        scope,
-        libc::RTN_UNICAST,
-        0,
-        0,
-        0,
-        0,
-    ];
+    let prefix = [family_of(own), length, 0, 0];
+    let rtmsg = [prefix, [libc::RT_TABLE_MAIN, libc::RTPROT_KERNEL, scope, libc::RTN_UNICAST], [0; 4]].concat();
     let attributes = [
         (libc::RTA_TABLE, u32::from(libc::RT_TABLE_MAIN).to_bytes()),
         (libc::RTA_DST, octets_of(destination)),

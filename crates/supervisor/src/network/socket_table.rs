@@ -9,11 +9,9 @@ use std::net::SocketAddr;
 use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
 use rustix::net::{AddressFamily, getpeername, getsockname};
 use splitbrain_core::ip::octets_of;
+use splitbrain_disk::HostInode;
 use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState};
 
-use crate::descriptors::open_fds;
-use crate::ids::Tid;
-use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_igmp, proc_igmp6, proc_ipv6_route, proc_route};
 use crate::state::Supervisor;
@@ -38,18 +36,10 @@ const FILES: [&str; 16] = [
     "unix",
 ];
 
-/// Which sockets a table lists.
-#[derive(Clone, Copy)]
-pub struct TableKind {
-    pub is_stream: bool,
-    pub is_v6: bool,
-}
-
-impl TableKind {
-    /// Takes the name of a file in `/proc/net`.
-    fn named(name: &str) -> Self {
-        Self { is_stream: name.starts_with("tcp"), is_v6: name.ends_with('6') }
-    }
+/// Returns which sockets a file in `/proc/net` lists.
+fn kind_of_table(name: &str) -> (SocketProtocol, Family) {
+    let protocol = if name.starts_with("tcp") { SocketProtocol::Tcp } else { SocketProtocol::Udp };
+    (protocol, if name.ends_with('6') { Family::V6 } else { Family::V4 })
 }
 
 /// A row of a table.
@@ -65,15 +55,8 @@ pub struct SocketRow {
 }
 
 impl Supervisor {
-    fn summaries(&mut self, TableKind { is_stream, is_v6 }: TableKind) -> Vec<SocketSummary> {
-        self.stack().summaries(
-            if is_stream { SocketProtocol::Tcp } else { SocketProtocol::Udp },
-            if is_v6 { Family::V6 } else { Family::V4 },
-        )
-    }
-
-    pub fn socket_table(&mut self, kind: TableKind) -> Vec<SocketRow> {
-        let (sockets, uid) = (self.summaries(kind), rustix::process::geteuid().as_raw());
+    pub fn socket_table(&mut self, protocol: SocketProtocol, family: Family) -> Vec<SocketRow> {
+        let (sockets, uid) = (self.stack().summaries(protocol, family), rustix::process::geteuid().as_raw());
         let row = |SocketSummary { id, state, ends, queues }| {
             let inode = self.network().tokens.get(id).map(|token| token.inode);
             SocketRow { state, ends, queues, uid, inode: inode.map_or(0, |inode| self.number_of_socket(inode) as u32) }
@@ -102,7 +85,10 @@ impl Supervisor {
                     "TCP6: inuse {tcp}\nUDP6: inuse {udp}\nUDPLITE6: inuse 0\nRAW6: inuse 0\nFRAG6: inuse 0 memory 0\n"
                 )
             }
-            [name @ ("tcp" | "tcp6" | "udp" | "udp6")] => table_text(name, &self.socket_table(TableKind::named(name))),
+            [name @ ("tcp" | "tcp6" | "udp" | "udp6")] => {
+                let (protocol, family) = kind_of_table(name);
+                table_text(name, &self.socket_table(protocol, family))
+            }
             ["unix"] => {
                 let rows: String = self.unix_rows().into_values().collect();
                 format!("Num       RefCount Protocol Flags    Type St Inode Path\n{rows}")
@@ -112,8 +98,9 @@ impl Supervisor {
         Some(Content::Text(text.into()))
     }
 
-    fn count_sockets(&mut self, table: &str, has_state: impl Fn(TcpState) -> bool) -> usize {
-        self.summaries(TableKind::named(table)).iter().filter(|socket| has_state(socket.state)).count()
+    fn count_sockets(&mut self, table: &str, has_state: fn(TcpState) -> bool) -> usize {
+        let (protocol, family) = kind_of_table(table);
+        self.stack().summaries(protocol, family).iter().filter(|socket| has_state(socket.state)).count()
     }
 
     fn count_tcp_sockets(&mut self, has_state: fn(TcpState) -> bool) -> usize {
@@ -144,13 +131,8 @@ impl Supervisor {
 
     /// Returns the lines for the `AF_UNIX` sockets that processes have open, by inode number.
     fn unix_rows(&mut self) -> BTreeMap<u64, String> {
-        let mut rows = BTreeMap::new();
-        for pid in self.tasks.live_processes() {
-            for fd in open_fds(Tid::leader_of(pid)) {
-                rows.extend(self.tasks[pid].dup_fd(fd).and_then(|dup| self.unix_row(&dup.into())));
-            }
-        }
-        rows
+        let fds = self.tasks.all_fds();
+        fds.filter_map(|(tid, fd)| self.unix_row(&self.tasks[tid.as_pid()].dup_fd(fd)?.into())).collect()
     }
 
     fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
@@ -166,13 +148,13 @@ impl Supervisor {
         let flags = if socket_acceptconn(socket).ok()? { ACCEPTS } else { 0 };
         let (kind, state) = (socket_type(socket).ok()?.as_raw(), STATES[usize::from(getpeername(socket).is_ok())]);
         let name = listed_name(getsockname(socket).ok()?).map(|name| format!(" {name}")).unwrap_or_default();
-        let inode = self.number_of_socket(InodeKey::of(&socket.metadata().ok()?));
+        let inode = self.number_of_socket(HostInode::of(&socket.metadata().ok()?));
         Some((inode, format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode:5}{name}\n", 0)))
     }
 }
 
 fn table_text(name: &str, rows: &[SocketRow]) -> String {
-    let ends = match TableKind::named(name).is_v6 {
+    let ends = match name.ends_with('6') {
         true => format!("{:38}{:38}", "local_address", "remote_address"),
         false => "local_address rem_address   ".to_owned(),
     };
@@ -180,11 +162,8 @@ fn table_text(name: &str, rows: &[SocketRow]) -> String {
     let lines = rows.iter().enumerate().map(|(slot, SocketRow { state, ends, queues: [received, sent], uid, inode })| {
         let [local, remote] = ends.map(|end| {
             // The kernel prints each 32-bit word in the CPU's byte order.
-            let words = octets_of(end.ip())
-                .chunks(4)
-                .map(|word| word.iter().rev().map(|byte| format!("{byte:02X}")).collect::<String>())
-                .collect::<String>();
-            format!("{words}:{:04X}", end.port())
+            let bytes: Vec<_> = octets_of(end.ip()).chunks(4).flat_map(|word| word.iter().rev().copied()).collect();
+            format!("{}:{:04X}", const_hex::encode_upper(bytes), end.port())
         });
         // Unlike netlink, this file does not show the backlog of a listener.
         let (sent, state) = (if *state == TcpState::Listen { 0 } else { *sent }, *state as u8);

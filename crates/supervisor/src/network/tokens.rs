@@ -15,10 +15,10 @@ use rustix::net::{
     AddressFamily, SendFlags, Shutdown, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, connect, listen,
     send, shutdown, socket_with,
 };
+use splitbrain_disk::HostInode;
 use splitbrain_net::SocketId;
 
 use crate::ids::Pid;
-use crate::machine::inodes::InodeKey;
 use crate::poller::{DescriptorId, Poller, Registration};
 
 /// The tokens of a node.
@@ -38,7 +38,7 @@ pub struct Token {
     other_end: Rc<OwnedFd>,
     _hangup: Registration,
     cookie: u64,
-    pub inode: InodeKey,
+    pub inode: HostInode,
     /// Whether the program has asked for `SIGIO`.
     pub is_async: bool,
     /// Who gets `SIGURG`: a process, or a negated process group.
@@ -61,7 +61,7 @@ impl Tokens {
         socket: SocketId,
         dup: &OwnedFd,
         cookie: u64,
-        inode: InodeKey,
+        inode: HostInode,
         poller: &Poller,
     ) -> Result<(), Errno> {
         connect(dup, &self.name)?;

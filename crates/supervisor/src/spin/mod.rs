@@ -41,7 +41,7 @@ mod idling;
 mod pacing;
 mod parking;
 mod probe;
-mod running;
+pub mod running;
 mod runtimes;
 mod snapshot;
 pub mod state;

@@ -17,41 +17,19 @@ use crate::registers::Registers;
 use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, probe_backoff};
 use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
 use crate::spin::state::Site;
-use crate::stalls::AfterTrap;
 use crate::state::Supervisor;
-use crate::tracing::{Signal, TraceEvent, WaitStatus};
+use crate::tracing::{Sequel, Signal, TraceEvent, WaitStatus};
 use crate::watchdog::Trigger;
 
 /// The cost of a failed comparison of memory at a site, in hits.
 const HITS_PER_FAILED_CHECK: usize = 32;
 
-/// What follows an event of a thread that runs.
-enum Sequel {
-    Resume,
-    Handle(TraceEvent),
-    Deliver(WaitStatus),
-    /// It has been parked, preempted or held, or the node cannot continue.
-    EndTurn,
-}
-
 /// A stop for the caller to handle.
-pub struct ThreadStop {
-    pub status: WaitStatus,
-    /// Set if they have been read at this stop, which saves a ptrace call for each syscall.
-    registers: Option<Registers>,
-}
-
-impl ThreadStop {
-    fn new(status: WaitStatus) -> Self {
-        Self { status, registers: None }
-    }
-
-    pub fn registers(&self) -> io::Result<Registers> {
-        match self.registers {
-            Some(registers) => Ok(registers),
-            None => Ok(Registers::of(self.status.tid())?),
-        }
-    }
+#[expect(clippy::large_enum_variant, reason = "most stops are syscalls, and none is stored")]
+pub enum ThreadStop {
+    /// The filter has stopped a syscall, which has these registers.
+    Syscall(Registers),
+    Other(WaitStatus),
 }
 
 impl Supervisor {
@@ -60,19 +38,20 @@ impl Supervisor {
         self.watchdog.on_resume(self.tasks[tid].pid, tid);
         let stop = match resume {
             // The thread executes no loop before it stops again.
-            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => {
-                self.await_stop_in_kernel(tid, resume).map(ThreadStop::new).map(Some)
-            }
+            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => self.await_stop_in_kernel(tid, resume).map(Some),
             Resume::Continue | Resume::WithRegisters(_) | Resume::WithSignal(_) => self.await_stop_or_park(tid),
         };
         self.watchdog.on_stop();
         stop
     }
 
-    fn await_stop_in_kernel(&mut self, tid: Tid, resume: &Resume) -> io::Result<WaitStatus> {
+    fn await_stop_in_kernel(&mut self, tid: Tid, resume: &Resume) -> io::Result<ThreadStop> {
         loop {
             match (self.await_event(tid, None)?, resume) {
-                (TraceEvent::Stop(status), _) => return Ok(status),
+                (TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)), _) => {
+                    return Ok(ThreadStop::Syscall(Registers::of(tid)?));
+                }
+                (TraceEvent::Stop(status), _) => return Ok(ThreadStop::Other(status)),
                 // It was sent just before the thread's last stop.
                 (TraceEvent::Interrupt, Resume::IntoHandler(_)) => ptrace::step(tid.as_pid(), None)?,
                 (TraceEvent::Interrupt, _) => ptrace::syscall(tid.as_pid(), None)?,
@@ -86,23 +65,19 @@ impl Supervisor {
             let sequel = match event {
                 TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes)?,
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_breakpoint(tid)? => {
-                    match self.on_breakpoint(tid)? {
-                        AfterTrap::Resume => Sequel::Resume,
-                        AfterTrap::Held => Sequel::EndTurn,
-                        AfterTrap::Event(event) => Sequel::Handle(event),
-                    }
+                    self.on_breakpoint(tid)?
                 }
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_site(tid)? => {
                     self.on_site(tid)?
                 }
-                TraceEvent::Stop(status @ WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
+                TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
                     let syscall = Registers::of(tid)?;
                     if !self.handle_uncounted_isatty(tid, &syscall)? {
-                        return Ok(Some(ThreadStop { status, registers: Some(syscall) }));
+                        return Ok(Some(ThreadStop::Syscall(syscall)));
                     }
                     Sequel::Resume
                 }
-                TraceEvent::Stop(status) => Sequel::Deliver(status),
+                TraceEvent::Stop(status) => return Ok(Some(ThreadStop::Other(status))),
             };
             event = match sequel {
                 Sequel::Resume => {
@@ -111,7 +86,6 @@ impl Supervisor {
                     self.await_event(tid, Some(self.trigger(tid)))?
                 }
                 Sequel::Handle(event) => event,
-                Sequel::Deliver(status) => return Ok(Some(ThreadStop::new(status))),
                 Sequel::EndTurn => return Ok(None),
             };
         }

@@ -9,7 +9,7 @@
 
 use nix::libc;
 
-use crate::abi::{Address, NULL, Plain as _};
+use crate::abi::{Address, NULL, Plain as _, encode_all};
 use crate::ids::Tid;
 use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::Registers;
@@ -47,8 +47,7 @@ impl Supervisor {
         // The launcher has no scratch area, but a large stack.
         let start = if process.has_execed() { process.scratch } else { syscall.0.rsp - RED_ZONE - VDSO_DATA_OFFSET };
         argv.insert(1, start + ((argv.len() + 1) * POINTER_BYTES) as u64);
-        let bytes: Vec<_> =
-            argv.iter().flat_map(|pointer| pointer.to_le_bytes()).chain(option.bytes()).chain([0]).collect();
+        let bytes = [&encode_all(&argv), option.as_bytes(), &[0]].concat();
         memory.write_bytes(start, &bytes).ok()?;
         Some(syscall.with_arg(1, start))
     }

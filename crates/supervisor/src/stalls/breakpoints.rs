@@ -12,28 +12,18 @@ use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
 use crate::ids::{Pid, Tid};
-use crate::process::{Mapping, code_mappings};
+use crate::maps::{Mapping, code_mappings};
 use crate::registers::Registers;
 use crate::stalls::code_file::CodeFile;
 use crate::stalls::policy::{HitDecision, PlaceName, SiteDensity, StallPolicy};
 use crate::stalls::sites::sites_in;
 use crate::stalls::state::{Breakpoints, CodeSite};
 use crate::state::Supervisor;
-use crate::tracing::{Signal, TraceEvent, WaitStatus};
+use crate::tracing::{Sequel, Signal, TraceEvent, WaitStatus};
 
 const INT3: u8 = 0xcc;
 /// With this flag an instruction does not trigger a debug register of `spin/` a second time.
 const RESUME_FLAG: u64 = 1 << 16;
-
-/// What follows the hit of a breakpoint.
-pub enum AfterTrap {
-    /// The thread can continue.
-    Resume,
-    /// It is being held.
-    Held,
-    /// It has had another stop before it could execute the instruction.
-    Event(TraceEvent),
-}
 
 impl Supervisor {
     /// Numbers a new thread. With the second one its process gets breakpoints.
@@ -119,7 +109,7 @@ impl Supervisor {
     }
 
     /// Holds a thread that [is at a breakpoint](Self::is_at_breakpoint), or lets it execute the instruction there.
-    pub fn on_breakpoint(&mut self, tid: Tid) -> io::Result<AfterTrap> {
+    pub fn on_breakpoint(&mut self, tid: Tid) -> io::Result<Sequel> {
         let mut registers = Registers::of(tid)?;
         registers.0.rip -= 1;
         registers.0.eflags |= RESUME_FLAG;
@@ -132,18 +122,18 @@ impl Supervisor {
             HitDecision::Scripted(command) | HitDecision::Random(command) => {
                 let (function, code, next) = (Some(site.function.to_string()), Some(site.code), site.next.clone());
                 let stall = Stall { command, is_random, thread: self.thread_number(tid), function, code, next };
-                return self.hold(tid, registers, stall).map(|()| AfterTrap::Held);
+                return self.hold(tid, registers, stall).map(|()| Sequel::EndTurn);
             }
             HitDecision::Pass => false,
             HitDecision::Retire => true,
         };
         registers.store(tid)?;
         self.tasks.process_of(tid).memory.poke(address, &site.first_byte);
-        if is_retired { Ok(AfterTrap::Resume) } else { self.step_over(tid, address) }
+        if is_retired { Ok(Sequel::Resume) } else { self.step_over(tid, address) }
     }
 
     /// Executes the instruction whose breakpoint has just been removed, and sets that again.
-    fn step_over(&mut self, tid: Tid, address: Address) -> io::Result<AfterTrap> {
+    fn step_over(&mut self, tid: Tid, address: Address) -> io::Result<Sequel> {
         let pid = self.tasks[tid].pid;
         ptrace::step(tid.as_pid(), None)?;
         let event = self.await_event(tid, None)?;
@@ -151,12 +141,12 @@ impl Supervisor {
             process.memory.poke(address, &INT3);
         }
         if matches!(event, TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP))) {
-            return Ok(AfterTrap::Resume);
+            return Ok(Sequel::Resume);
         }
         if self.tasks.thread(tid).is_some() {
             self.tasks[tid].stalls.counted.insert(address);
         }
-        Ok(AfterTrap::Event(event))
+        Ok(Sequel::Handle(event))
     }
 }
 

@@ -5,8 +5,8 @@ use gimli::{UnwindSection as _, X86_64};
 
 use crate::abi::Address;
 use crate::ids::Tid;
+use crate::maps::code_mappings;
 use crate::memory::AddressSpace;
-use crate::process::code_mappings;
 use crate::registers::Registers;
 use crate::stalls::code_file::{CodeFile, ElfFunction};
 use crate::stalls::sites::fingerprint;

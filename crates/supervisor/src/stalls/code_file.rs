@@ -12,7 +12,7 @@ use object::{Object as _, ObjectSection as _, ObjectSegment as _, ObjectSymbol a
 use object::{RelocationTarget, SymbolKind};
 
 use crate::abi::Address;
-use crate::process::Mapping;
+use crate::maps::Mapping;
 use crate::stalls::go_functions::go_functions;
 
 /// The libraries of the C and C++ runtimes. Their callers get the breakpoints.

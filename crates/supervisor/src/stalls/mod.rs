@@ -36,7 +36,6 @@ use splitbrain_core::wire::supervisor::Observation;
 
 use crate::ids::Tid;
 use crate::registers::Registers;
-pub use crate::stalls::breakpoints::AfterTrap;
 use crate::stalls::node::Stalls;
 use crate::stalls::policy::{HitDecision, PlaceName};
 use crate::state::Supervisor;

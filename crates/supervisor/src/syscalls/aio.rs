@@ -12,9 +12,9 @@ use nix::libc::RWF_APPEND;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
-use crate::abi::{Address, IoEvent, Iocb, Iovec, Plain};
-use crate::action::Handled;
+use crate::abi::{Address, IoEvent, Iocb, Iovec, encode_all};
 use crate::action::SyscallAction::{Block, Return};
+use crate::action::{Handled, errno_of};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::syncs::SyncEnd;
 use crate::disk::writes::RequestedWrite;
@@ -107,7 +107,7 @@ impl Supervisor {
     pub fn take_aio_events(&mut self, tid: Tid, syscall: &Registers) -> Result<i64, Errno> {
         let [_, _, max, result, ..] = syscall.args();
         let events: Vec<_> = self.aio_context(tid, syscall)?.iter().take(max as usize).copied().collect();
-        self.memory(tid).write_bytes(result, &events.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())?;
+        self.memory(tid).write_bytes(result, &encode_all(&events))?;
         self.aio_context(tid, syscall)?.drain(..events.len());
         Ok(events.len() as i64)
     }
@@ -212,9 +212,4 @@ fn copy_chunks(buffers: &[Iovec], start: i64, copy: impl Fn(Address, usize, u64)
         }
     }
     copied
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
-fn errno_of(error: std::io::Error) -> Errno {
-    Errno::from_io_error(&error).unwrap_or(Errno::IO)
 }

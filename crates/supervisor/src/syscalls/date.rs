@@ -37,8 +37,10 @@ pub fn settimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
     let memory = supervisor.memory(tid);
     let time: Option<Timeval> = memory.read_optional(time)?;
     let date = time.map(|time| valid_date(nanoseconds_of(time.tv_sec, time.tv_usec, MICROSECOND)?)).transpose()?;
-    match memory.read_optional::<Timezone>(zone)?.filter(|zone| *zone != Timezone::zeroed()) {
-        None => date.map_or(Ok(()), |date| supervisor.set_date(date)).map(|()| Return(0)),
+    match memory.read_optional::<Timezone>(zone)? {
+        None | Some(Timezone { tz_minuteswest: 0, tz_dsttime: 0 }) => {
+            date.map_or(Ok(()), |date| supervisor.set_date(date)).map(|()| Return(0))
+        }
         Some(zone) if zone.tz_minuteswest.unsigned_abs() > MAX_MINUTES_WEST => Err(Errno::INVAL),
         Some(_) => Err(Errno::PERM),
     }

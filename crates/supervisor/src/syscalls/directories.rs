@@ -12,12 +12,12 @@ use nix::libc;
 use rustix::fs::{SeekFrom, seek, tell};
 use rustix::io::Errno;
 use splitbrain_container::{PROJECT_FOLDER, leads_to_machine};
+use splitbrain_disk::HostInode;
 
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::mounts::{Mount, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
@@ -129,7 +129,7 @@ impl Supervisor {
         for (name, entry) in entries {
             // Some runtimes list the same directories for each module that they load.
             let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
-            listing.extend(match self.inodes.known_number(InodeKey { device: own.dev(), inode: entry.ino() }) {
+            listing.extend(match self.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
                 Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
                 _ => entry.metadata().ok().map(|file| self.describe_entry(name, &file)),
             });
@@ -146,7 +146,7 @@ impl Supervisor {
         }
         // At each start, `/run` has only copies of the host's directories and links.
         let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();
-        entry.metadata().is_ok_and(|file| is_copy(&file) && !self.inodes.was_changed(InodeKey::of(&file)))
+        entry.metadata().is_ok_and(|file| is_copy(&file) && !self.inodes.was_changed(HostInode::of(&file)))
     }
 
     fn describe_entry(&mut self, name: OsString, file: &Metadata) -> DirectoryEntry {
@@ -182,7 +182,7 @@ impl Supervisor {
             .strip_prefix(PROJECT_FOLDER)
             .or(cache.strip_prefix(&*PROJECT))
             .is_ok_and(|below| !below.iter().any(is_installed));
-        is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(InodeKey::of(&cache)))
+        is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(HostInode::of(&cache)))
     }
 
     /// Numbers the working directory and its ancestors, whose names differ between checkouts.

@@ -1,7 +1,5 @@
 //! `epoll_ctl` and `epoll_wait`. They combine the kernel's entries with those in `epolls.rs`.
 
-use std::collections::BTreeSet;
-use std::fs;
 use std::rc::Rc;
 
 use nix::libc;
@@ -13,12 +11,13 @@ use rustix::io::Errno;
 use crate::abi::{Address, Plain as _};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
-use crate::descriptors::{Descriptor, FileKind, open_fds};
+use crate::descriptors::{Descriptor, FileKind};
 use crate::epolls::{EntryKey, EpollEvent, EpollId, EpollMember, marked_id};
 use crate::go_runtime::is_netpoll;
 use crate::ids::{Fd, Tid};
 use crate::memory::{UserMemory, access_ok};
 use crate::poller::ZERO_TIMEOUT;
+use crate::process::fdinfo;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::{MILLISECOND, Nanoseconds};
@@ -146,22 +145,10 @@ impl Supervisor {
             self.tasks.waiters.notify(&Channel::Epoll(woken));
         }
         if self.network().epolls.needs_sweep() {
-            let open = self.open_epolls();
-            self.network_mut().epolls.keep_only(&open);
+            let open = self.tasks.all_fds().filter_map(|(tid, fd)| fdinfo(tid, fd).lines().find_map(marked_id));
+            self.network_mut().epolls.keep_only(&open.collect());
         }
         Ok(())
-    }
-
-    fn open_epolls(&self) -> BTreeSet<EpollId> {
-        let fds = self
-            .tasks
-            .live_processes()
-            .into_iter()
-            .flat_map(|pid| open_fds(Tid::leader_of(pid)).into_iter().map(move |fd| (pid, fd)));
-        fds.filter_map(|(pid, fd)| {
-            fs::read_to_string(format!("/proc/{pid}/fdinfo/{fd}")).ok()?.lines().find_map(marked_id)
-        })
-        .collect()
     }
 
     fn take_socket_events(&mut self, tid: Tid, id: EpollId, syscall: &Registers) -> Result<Vec<EpollEvent>, Errno> {

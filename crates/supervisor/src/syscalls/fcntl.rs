@@ -13,7 +13,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
 use crate::syscalls::ip_sockets::{self, SIOCATMARK};
-use crate::terminal::TerminalRequest;
+use crate::terminal::TERMINAL_REQUESTS;
 use crate::wait::Channel;
 
 pub const F_SETOWN_EX: i32 = 15;
@@ -77,11 +77,8 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             // `kernel_signals.rs` does not look at the signals of single threads.
             [F_OWNER_TID, _] => Err(Errno::INVAL),
             [kind, id] => {
-                let real = supervisor.real_owner(
-                    tid,
-                    syscall.fd(),
-                    VirtualPid(if kind == F_OWNER_PGRP { id.saturating_neg() } else { id }),
-                )?;
+                let owner = VirtualPid(if kind == F_OWNER_PGRP { id.saturating_neg() } else { id });
+                let real = supervisor.real_owner(tid, syscall.fd(), owner)?;
                 rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &[kind, real.as_raw().abs()].to_bytes())))
             }
         },
@@ -106,13 +103,9 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     if supervisor.is_isatty_of_assertions(tid, syscall) {
         return Ok(Return(0));
     }
-    if let Some(request) = TerminalRequest::of(request) {
+    if TERMINAL_REQUESTS.contains(&request) {
         let is_emulated = supervisor.is_terminal(file.inode);
-        return if is_emulated {
-            supervisor.control_terminal(tid, request, arg).map(|()| Return(0))
-        } else {
-            Ok(PassThrough)
-        };
+        return if is_emulated { supervisor.control_terminal(tid, request, arg) } else { Ok(PassThrough) };
     }
     match (request, &file.kind) {
         (libc::TIOCSCTTY | libc::FIOASYNC, _) => {

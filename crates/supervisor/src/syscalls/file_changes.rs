@@ -6,12 +6,11 @@ use std::fs::Metadata;
 use nix::libc;
 use rustix::fs::{AtFlags, CWD, utimensat};
 use rustix::io::Errno;
-use splitbrain_disk::FileChange;
+use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Timespec, Timeval};
 use crate::action::{Handled, on_success, rewrite};
 use crate::ids::Tid;
-use crate::machine::inodes::InodeKey;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -88,7 +87,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
     on_success(supervisor.with_host_path(tid, syscall, old_arg, &old)?, move |supervisor, result| {
         supervisor.finish_change(change);
         match replaced {
-            Some(replaced) if file.as_ref().map(InodeKey::of) == Some(InodeKey::of(&replaced)) => return Ok(result),
+            Some(replaced) if file.as_ref().map(HostInode::of) == Some(HostInode::of(&replaced)) => return Ok(result),
             Some(exchanged) if is_exchange => supervisor.note_changed(&exchanged, |_, _| ()),
             Some(replaced) => supervisor.note_unlinked(&replaced),
             None => {}
@@ -232,7 +231,7 @@ impl Supervisor {
     pub fn note_new_entry(&mut self, path: &HostPath) {
         self.note_directories_changed(&[path.parent_metadata()]);
         if let Ok(file) = &path.metadata() {
-            self.note_created(InodeKey::of(file));
+            self.note_created(HostInode::of(file));
         }
     }
 

@@ -8,15 +8,15 @@ use std::fs;
 use nix::libc;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
+use splitbrain_disk::HostInode;
 
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{FileKind, fd_link};
 use crate::disk::syncs::SyncEnd;
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Content;
-use crate::process::shared_mappings_in;
+use crate::maps::shared_mappings_in;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -79,10 +79,10 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
         let mut end = SyncEnd::default();
         for mapping in shared_mappings_in(tid.as_pid(), address..address.saturating_add(length.max(1))) {
             // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
-            if mapping.is_writable
+            if mapping.access.contains('w')
                 && let Some(Ok(file)) = mapping.path.as_ref().map(fs::metadata)
             {
-                supervisor.note_modified(InodeKey::of(&file));
+                supervisor.note_modified(HostInode::of(&file));
             }
             if flags & libc::MS_SYNC as u64 != 0 {
                 end = end.and(supervisor.sync_mapping(&mapping, address.saturating_add(length)));

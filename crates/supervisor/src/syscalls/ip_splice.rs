@@ -1,8 +1,7 @@
 //! `sendfile` and `splice` between an IP socket and a file or pipe. The supervisor copies the data.
 
-use std::borrow::Borrow;
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
@@ -13,8 +12,8 @@ use rustix::io::{Errno, ioctl_fionread};
 use splitbrain_net::{Direction, ReadRequest, WriteRequest};
 
 use crate::abi::{Address, NULL};
-use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
+use crate::action::{Handled, errno_of};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::Tid;
 use crate::registers::Registers;
@@ -66,10 +65,6 @@ pub fn splice(
         (FileKind::IpSocket(_), _) | (_, FileKind::IpSocket(_)) => Err(Errno::INVAL),
         _ => return None,
     })
-}
-
-fn errno_of(error: impl Borrow<io::Error>) -> Errno {
-    Errno::from_io_error(error.borrow()).unwrap_or(Errno::IO)
 }
 
 impl Supervisor {

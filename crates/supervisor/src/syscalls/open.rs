@@ -9,13 +9,12 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
-use splitbrain_disk::FileChange;
+use splitbrain_disk::{FileChange, HostInode};
 
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
 use crate::action::{Handled, execute, on_success, rewrite};
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::readiness::is_readable;
@@ -100,7 +99,7 @@ fn open_host_file(
     if is_users_terminal(supervisor, tid, &file) {
         return Some(Err(Errno::NXIO));
     }
-    if supervisor.is_terminal(InodeKey::of(&file)) {
+    if supervisor.is_terminal(HostInode::of(&file)) {
         // `echo > /dev/stderr` must not overwrite the log.
         let appending = (flags - OFlags::TRUNC - OFlags::DIRECT) | OFlags::APPEND;
         let position = if open.number() == libc::SYS_open { 1 } else { 2 };
@@ -123,7 +122,7 @@ fn open_host_file(
                 supervisor.follow_if_outside(&path.for_supervisor, flags);
             }
             if flags.contains(OFlags::TRUNC) {
-                supervisor.note_modified(InodeKey::of(&file));
+                supervisor.note_modified(HostInode::of(&file));
             }
             Ok(fd)
         })
@@ -211,7 +210,7 @@ pub fn memfd_create(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handle
 fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
     on_success(create, move |supervisor, fd| {
         if let Ok(file) = fs::metadata(fd_link(tid, Fd(fd as i32))) {
-            supervisor.note_created(InodeKey::of(&file));
+            supervisor.note_created(HostInode::of(&file));
             supervisor.note_unnamed_file(&file);
             if create.number() != libc::SYS_memfd_create {
                 supervisor.follow_if_outside(fd_link(tid, Fd(fd as i32)).as_ref(), OFlags::empty());

@@ -4,7 +4,7 @@ use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Plain, Pollfd, Timespec, Timeval, field_address};
+use crate::abi::{Address, NULL, Pollfd, Timespec, Timeval, encode_all, field_address};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::ids::{Fd, Tid};
@@ -58,7 +58,7 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
 
 fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -> Result<(), Errno> {
     // Writing all at once is faster, but only `revents` has to be writable.
-    memory.write_bytes(address, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>()).or_else(|_| {
+    memory.write_bytes(address, &encode_all(pollfds)).or_else(|_| {
         let addresses = (address..).step_by(size_of::<Pollfd>());
         for (at, pollfd) in addresses.zip(pollfds) {
             memory.write(field_address!(at, Pollfd, revents), &pollfd.revents)?;
@@ -124,9 +124,7 @@ impl FdSets {
 
     fn write(&self, supervisor: &Supervisor, tid: Tid) -> Result<(), Errno> {
         for (address, words) in &self.0 {
-            supervisor
-                .memory(tid)
-                .write_bytes(*address, &words.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())?;
+            supervisor.memory(tid).write_bytes(*address, &encode_all(words))?;
         }
         Ok(())
     }

@@ -9,13 +9,14 @@ use std::path::Path;
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_container::FOLDER_OF_NODES;
+use splitbrain_disk::HostInode;
 
 use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Stat, Statx, Timespec};
 use crate::action::SyscallAction::{PassThrough, Return};
-use crate::action::{Handled, on_success, rewrite};
+use crate::action::{Handled, errno_of, on_success, rewrite};
 use crate::ids::Tid;
 use crate::line_buffering::PSEUDOTERMINAL;
-use crate::machine::inodes::{FileTimes, InodeKey, number_of_name};
+use crate::machine::inodes::{FileTimes, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::sparse_files::{BLOCK_BYTES, sparse_bytes};
@@ -129,7 +130,7 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {
             report(supervisor, supervisor.status_of_terminal()).map(Return)
         }
-        Ok(file) if path.given.is_empty() && supervisor.is_terminal(InodeKey::of(&file)) => {
+        Ok(file) if path.given.is_empty() && supervisor.is_terminal(HostInode::of(&file)) => {
             report(supervisor, supervisor.status_of_terminal()).map(Return)
         }
         Ok(file) if path.given.is_empty() && supervisor.is_assertion_file(&file) => {
@@ -263,7 +264,7 @@ impl Supervisor {
 
     pub fn number_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> u64 {
         self.inodes.forget_predecessor(file);
-        let key = InodeKey::of(file);
+        let key = HostInode::of(file);
         match file.file_type() {
             // The kernel renumbers these whenever it drops them from its cache.
             _ if *self.inodes.mounts.of_device(file.dev()) == PROC => number_of_name(&name()),
@@ -275,7 +276,7 @@ impl Supervisor {
     }
 
     /// Socket tables have room for 32 bits.
-    pub fn number_of_socket(&mut self, key: InodeKey) -> u64 {
+    pub fn number_of_socket(&mut self, key: HostInode) -> u64 {
         self.inodes.number(key, || "socket".to_owned()) & u64::from(u32::MAX >> 1)
     }
 
@@ -316,12 +317,12 @@ impl Supervisor {
 
     /// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
     fn read_proc_link(&mut self, link: &Path) -> Result<Vec<u8>, Errno> {
-        let target = fs::read_link(link).map_err(|error| Errno::from_io_error(&error).unwrap_or(Errno::IO))?;
+        let target = fs::read_link(link).map_err(errno_of)?;
         let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
         let is_this_file =
-            |path: &String| fs::metadata(path).is_ok_and(|other| InodeKey::of(&other) == InodeKey::of(&file));
+            |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));
         let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
-            _ if self.is_terminal(InodeKey::of(&file)) => Some(TERMINAL_PATH.to_owned()),
+            _ if self.is_terminal(HostInode::of(&file)) => Some(TERMINAL_PATH.to_owned()),
             Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", self.number_of(&file, String::new))),
             _ => self.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
         };

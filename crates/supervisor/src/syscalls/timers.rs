@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use crate::abi::{Itimerspec, Itimerval, Plain as _, Sigevent, Siginfo, Timespec, Timeval};
 use crate::action::SyscallAction::{Return, Unsupported};
 use crate::action::{Handled, on_success};
-use crate::descriptors::{Descriptor, open_fds};
+use crate::descriptors::Descriptor;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::fdinfo_field;
 use crate::readiness::is_readable;
@@ -180,7 +180,7 @@ pub fn timerfd_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
 /// that has passed expires at once.
 fn setting_of(supervisor: &Supervisor, spec: Itimerspec, absolute: Option<ClockId>) -> Setting {
     let (clock, interval) = (&supervisor.clock, spec.it_interval.to_nanoseconds());
-    if spec.it_value == Timespec::zeroed() {
+    if spec.it_value.to_nanoseconds() == 0 {
         return Setting { value: 0, interval };
     }
     let deadline = match absolute {
@@ -316,8 +316,6 @@ impl Supervisor {
 
     /// Returns whether any tracee still has an fd for an eventfd.
     fn is_eventfd_open(&self, id: EventfdId) -> bool {
-        self.tasks
-            .processes()
-            .any(|(pid, _)| open_fds(Tid::leader_of(pid)).into_iter().any(|fd| eventfd_id(pid, fd) == Some(id)))
+        self.tasks.all_fds().any(|(tid, fd)| eventfd_id(tid.as_pid(), fd) == Some(id))
     }
 }
