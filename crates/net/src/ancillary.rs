@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::ip::{Marks, octets_of};
 
 use crate::message::ReadResult;
@@ -122,7 +122,7 @@ impl ControlWriter {
 
 impl Overrides {
     /// Applies the ancillary data of a write to `to`. As in Linux, a message for another protocol is skipped.
-    pub fn apply(&mut self, mut control: &[u8], to: IpAddr) -> Result<(), Errno> {
+    pub fn apply(&mut self, mut control: &[u8], to: IpAddr) -> Result<()> {
         while control.len() >= HEADER_BYTES {
             let length = usize::from_ne_bytes(field(control, 0));
             let data = control.get(HEADER_BYTES..length).ok_or(Errno::INVAL)?;
@@ -133,7 +133,7 @@ impl Overrides {
         Ok(())
     }
 
-    fn apply_message(&mut self, kind: (i32, i32), data: &[u8], family: Family) -> Result<(), Errno> {
+    fn apply_message(&mut self, kind: (i32, i32), data: &[u8], family: Family) -> Result<()> {
         let integer = || data.try_into().map(i32::from_ne_bytes).map_err(|_| Errno::INVAL);
         let byte = |value: i32| u8::try_from(value).map_err(|_| Errno::INVAL);
         match (kind, family) {
@@ -159,7 +159,7 @@ impl Overrides {
         Ok(())
     }
 
-    fn choose_source(&mut self, source: IpAddr, index: [u8; 4]) -> Result<(), Errno> {
+    fn choose_source(&mut self, source: IpAddr, index: [u8; 4]) -> Result<()> {
         self.source = Some(source).filter(|source| !source.is_unspecified());
         self.device = Device::with_index(i32::from_ne_bytes(index))?;
         Ok(())

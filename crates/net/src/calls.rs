@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use nix::libc;
 use rustix::event::PollFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::Direction;
@@ -94,7 +94,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn connect(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+    pub fn connect(&mut self, id: SocketId, name: &[u8]) -> Result<()> {
         let result = match (self.transport(id), family_number(name)?) {
             (SocketProtocol::Tcp, libc::AF_UNSPEC) => {
                 self.disconnect_stream(id);
@@ -115,7 +115,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn shut_down(&mut self, id: SocketId, how: i32) -> Result<(), Errno> {
+    pub fn shut_down(&mut self, id: SocketId, how: i32) -> Result<()> {
         let [reads, writes] = match how {
             libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR => [how != libc::SHUT_WR, how != libc::SHUT_RD],
             _ => return Err(Errno::INVAL),
@@ -141,11 +141,11 @@ impl Stack {
         &mut self,
         id: SocketId,
         request: &WriteRequest<'_>,
-        fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
-    ) -> Result<usize, Errno> {
+        mut fetch: impl FnMut(usize) -> Result<Vec<u8>>,
+    ) -> Result<usize> {
         let result = match self.transport(id) {
-            SocketProtocol::Tcp => self.write_stream(id, request, fetch),
-            SocketProtocol::Udp => self.write_datagram(id, request, fetch),
+            SocketProtocol::Tcp => self.write_stream(id, request, &mut fetch),
+            SocketProtocol::Udp => self.write_datagram(id, request, &mut fetch),
         };
         self.settle();
         result
@@ -159,11 +159,11 @@ impl Stack {
         &mut self,
         id: SocketId,
         request: &ReadRequest,
-        store: impl FnOnce(&[u8]) -> Result<(), Errno>,
-    ) -> Result<ReadResult, Errno> {
+        mut store: impl FnMut(&[u8]) -> Result<()>,
+    ) -> Result<ReadResult> {
         let result = match self.transport(id) {
-            SocketProtocol::Tcp => self.read_stream(id, request, store),
-            SocketProtocol::Udp => self.read_datagram(id, request, store),
+            SocketProtocol::Tcp => self.read_stream(id, request, &mut store),
+            SocketProtocol::Udp => self.read_datagram(id, request, &mut store),
         };
         self.settle();
         result
@@ -178,7 +178,7 @@ impl Stack {
     ///
     /// # Errors
     /// That error.
-    pub fn check_error(&mut self, id: SocketId) -> Result<(), Errno> {
+    pub fn check_error(&mut self, id: SocketId) -> Result<()> {
         self.sockets[id].check_error()
     }
 
@@ -200,7 +200,7 @@ impl Stack {
     ///
     /// # Errors
     /// `ENOTCONN`, also while connecting and after a reset.
-    pub fn peer_name(&self, id: SocketId) -> Result<Vec<u8>, Errno> {
+    pub fn peer_name(&self, id: SocketId) -> Result<Vec<u8>> {
         let socket = &self.sockets[id];
         let peer = socket
             .peer
@@ -212,7 +212,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn queue_length(&self, id: SocketId, queue: Queue) -> Result<u32, Errno> {
+    pub fn queue_length(&self, id: SocketId, queue: Queue) -> Result<u32> {
         let socket = &self.sockets[id];
         let connection = socket.connection.as_deref();
         let length = match (socket.transport, queue) {

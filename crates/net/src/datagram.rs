@@ -4,10 +4,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use nix::libc;
 use rustix::event::PollFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 use crate::ancillary::{ControlWriter, Overrides};
-use crate::message::{ReadRequest, ReadResult, WriteRequest};
+use crate::message::{Fetch, ReadRequest, ReadResult, Sink, WriteRequest};
 use crate::options::{self as option, CORE_BUFFER_BYTES};
 use crate::packet::{NetPacket, PacketBody};
 use crate::routes::Device;
@@ -30,7 +30,7 @@ fn data_of(packet: &NetPacket) -> &[u8] {
 }
 
 impl Stack {
-    pub(crate) fn connect_datagram(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+    pub(crate) fn connect_datagram(&mut self, id: SocketId, name: &[u8]) -> Result<()> {
         self.autobind(id).map_err(|_| Errno::AGAIN)?;
         let socket = &self.sockets[id];
         let takes_v4 = family_number(name)? == libc::AF_INET && !socket.is_v6_only();
@@ -59,7 +59,7 @@ impl Stack {
         }
     }
 
-    fn check_broadcast(&self, socket: &Socket, to: IpAddr) -> Result<(), Errno> {
+    fn check_broadcast(&self, socket: &Socket, to: IpAddr) -> Result<()> {
         if self.routes.is_broadcast(to) && !socket.options.is_on(option::BROADCAST) {
             Err(Errno::ACCESS)
         } else {
@@ -71,8 +71,8 @@ impl Stack {
         &mut self,
         id: SocketId,
         request: &WriteRequest<'_>,
-        fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
-    ) -> Result<usize, Errno> {
+        fetch: Fetch<'_>,
+    ) -> Result<usize> {
         self.autobind(id).map_err(|_| Errno::AGAIN)?;
         let (mut packet, device) = match self.sockets[id].corked.take() {
             Some(corked) => corked,
@@ -94,7 +94,7 @@ impl Stack {
     }
 
     /// Returns an empty datagram with the addresses for a write, and the interface on which it leaves.
-    fn begin_datagram(&self, socket: &Socket, request: &WriteRequest<'_>) -> Result<(NetPacket, Device), Errno> {
+    fn begin_datagram(&self, socket: &Socket, request: &WriteRequest<'_>) -> Result<(NetPacket, Device)> {
         let to = socket.destination_of(request)?;
         let mut overrides = Overrides { marks: socket.options.marks_for(to.ip()), source: None, device: None };
         overrides.apply(request.control, to.ip())?;
@@ -112,7 +112,7 @@ impl Stack {
         ))
     }
 
-    fn check_size(&mut self, id: SocketId, packet: &NetPacket, length: usize) -> Result<(), Errno> {
+    fn check_size(&mut self, id: SocketId, packet: &NetPacket, length: usize) -> Result<()> {
         let (socket, to) = (&mut self.sockets[id], packet.destination.ip());
         let (family, mtu) = (usize::from(to.is_ipv6()), self.routes.mtu_to(to));
         let discovery = socket.options.for_family(to, [option::V4_MTU_DISCOVERY, option::V6_MTU_DISCOVERY]);
@@ -193,12 +193,7 @@ impl Stack {
         self.wake(id, PollFlags::ERR);
     }
 
-    pub(crate) fn read_datagram(
-        &mut self,
-        id: SocketId,
-        request: &ReadRequest,
-        store: impl FnOnce(&[u8]) -> Result<(), Errno>,
-    ) -> Result<ReadResult, Errno> {
+    pub(crate) fn read_datagram(&mut self, id: SocketId, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
         let (socket, is_error) = (&mut self.sockets[id], request.has(libc::MSG_ERRQUEUE));
         let Some(arrival) = (if is_error { Some(socket.take_error()?) } else { socket.take_datagram(request)? }) else {
             return Ok(ReadResult::default());
@@ -230,7 +225,7 @@ impl Socket {
     }
 
     /// Returns the recipient of a write. An `AF_INET6` socket first finds out which family that has.
-    fn destination_of(&self, request: &WriteRequest<'_>) -> Result<SocketAddr, Errno> {
+    fn destination_of(&self, request: &WriteRequest<'_>) -> Result<SocketAddr> {
         let named = match (self.family, request.name.map(|name| (name, family_number(name)))) {
             (_, None) | (Family::V6, Some((_, Ok(libc::AF_UNSPEC)))) => None,
             (_, Some((name, Ok(libc::AF_UNSPEC | libc::AF_INET)))) => Some(Family::V4.parse_unchecked(name)),
@@ -269,7 +264,7 @@ impl Socket {
     }
 
     /// Returns `None` at the end, which only a blocking read sees after `shutdown`.
-    fn take_datagram(&mut self, request: &ReadRequest) -> Result<Option<Delivery>, Errno> {
+    fn take_datagram(&mut self, request: &ReadRequest) -> Result<Option<Delivery>> {
         self.check_error()?;
         match self.inbox.datagrams.front() {
             None if self.is_read_shut && request.may_block => Ok(None),
@@ -282,7 +277,7 @@ impl Socket {
         }
     }
 
-    fn take_error(&mut self) -> Result<Delivery, Errno> {
+    fn take_error(&mut self) -> Result<Delivery> {
         let first = self.inbox.errors.pop_front();
         let first = self.release(first).ok_or(Errno::AGAIN)?;
         let is_refusal = |error: &Delivery| error.exceeded_mtu.is_none();

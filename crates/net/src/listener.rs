@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rustix::event::PollFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 use crate::options::DEFER_ACCEPT_SECONDS;
 use crate::packet::{ACK, NetPacket, PacketBody, RST, TcpSegment};
@@ -28,7 +28,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn listen(&mut self, id: SocketId, backlog: i32) -> Result<(), Errno> {
+    pub fn listen(&mut self, id: SocketId, backlog: i32) -> Result<()> {
         let (socket, backlog) = (&mut self.sockets[id], backlog.cast_unsigned().min(MAX_BACKLOG) as usize);
         match (socket.transport, socket.reported, &mut socket.listener) {
             (SocketProtocol::Udp, ..) => return Err(Errno::OPNOTSUPP),
@@ -49,7 +49,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn check_accept(&self, id: SocketId) -> Result<(), Errno> {
+    pub fn check_accept(&self, id: SocketId) -> Result<()> {
         match &self.sockets[id] {
             Socket { transport: SocketProtocol::Udp, .. } => Err(Errno::OPNOTSUPP),
             Socket { listener: None, .. } => Err(Errno::INVAL),
@@ -61,7 +61,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn accept(&mut self, id: SocketId) -> Result<(SocketId, Vec<u8>), Errno> {
+    pub fn accept(&mut self, id: SocketId) -> Result<(SocketId, Vec<u8>)> {
         self.check_accept(id)?;
         let accepted = self.sockets[id].listener.as_mut().and_then(|it| it.queue.pop_front()).ok_or(Errno::AGAIN)?;
         let socket = &mut self.sockets[accepted];

@@ -1,6 +1,13 @@
 //! The arguments and results of reads and writes, apart from their data.
 
 use nix::libc;
+use rustix::io::Result;
+
+/// Returns the next bytes of a write, up to the given number.
+pub type Fetch<'a> = &'a mut dyn FnMut(usize) -> Result<Vec<u8>>;
+
+/// Takes the bytes of a read.
+pub type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<()>;
 
 /// A write to a socket.
 #[derive(Clone, Copy, Debug, Default)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc::{self, SOL_IP, SOL_IPV6};
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 use crate::options::{OptionValue, V4_MULTICAST_ALL, V6_MULTICAST_ALL};
 use crate::packet::NetPacket;
@@ -30,7 +30,7 @@ impl Stack {
         id: SocketId,
         key: (i32, i32),
         value: OptionValue<'_>,
-    ) -> Option<Result<(), Errno>> {
+    ) -> Option<Result<()>> {
         let family = if key.0 == SOL_IP { Family::V4 } else { Family::V6 };
         let (membership, joins) = match key {
             (SOL_IP, libc::IP_MULTICAST_IF) | (SOL_IPV6, libc::IPV6_MULTICAST_IF) => {
@@ -60,7 +60,7 @@ impl Stack {
         })
     }
 
-    fn join(&mut self, id: SocketId, new: Membership) -> Result<(), Errno> {
+    fn join(&mut self, id: SocketId, new: Membership) -> Result<()> {
         let memberships = &mut self.sockets[id].memberships;
         match new {
             _ if !new.group.is_multicast() => return Err(Errno::INVAL),
@@ -71,14 +71,14 @@ impl Stack {
         Ok(())
     }
 
-    fn leave(&mut self, id: SocketId, old: Membership) -> Result<(), Errno> {
+    fn leave(&mut self, id: SocketId, old: Membership) -> Result<()> {
         let memberships = &mut self.sockets[id].memberships;
         let before = memberships.len();
         memberships.retain(|it| *it != Membership { source: old.source.or(it.source), ..old });
         if memberships.len() < before { Ok(()) } else { Err(Errno::ADDRNOTAVAIL) }
     }
 
-    fn set_multicast_device(&mut self, id: SocketId, family: Family, value: OptionValue<'_>) -> Result<(), Errno> {
+    fn set_multicast_device(&mut self, id: SocketId, family: Family, value: OptionValue<'_>) -> Result<()> {
         let device = match (self.sockets[id].transport, family) {
             (SocketProtocol::Tcp, Family::V4) => Err(Errno::INVAL),
             (SocketProtocol::Tcp, Family::V6) => Err(Errno::NOPROTOOPT),
@@ -94,7 +94,7 @@ impl Stack {
     }
 
     /// Returns the interface with an IPv4 address, or with the index that may follow the address.
-    fn v4_device(&self, bytes: &[u8]) -> Result<Option<Device>, Errno> {
+    fn v4_device(&self, bytes: &[u8]) -> Result<Option<Device>> {
         let address = IpAddr::from(field::<4>(bytes, 0));
         match bytes.get(4..).and_then(<[u8]>::first_chunk).map_or(0, |index| i32::from_ne_bytes(*index)) {
             0 if self.routes.is_local(address) => Ok(Some(Device::of(address))),
@@ -104,13 +104,13 @@ impl Stack {
     }
 
     /// Parses `ip_mreq` or `ip_mreqn`.
-    fn parse_v4_request(&self, value: OptionValue<'_>) -> Result<Membership, Errno> {
+    fn parse_v4_request(&self, value: OptionValue<'_>) -> Result<Membership> {
         let bytes = value.take(if value.length < 12 { 8 } else { 12 })?;
         Ok(membership(field::<4>(bytes, 0).into(), self.v4_device(&bytes[4..])?))
     }
 
     /// Parses `ip_mreq_source`.
-    fn parse_v4_source_request(&self, value: OptionValue<'_>) -> Result<Membership, Errno> {
+    fn parse_v4_source_request(&self, value: OptionValue<'_>) -> Result<Membership> {
         let bytes = value.take(12)?;
         let any_source = membership(field::<4>(bytes, 0).into(), self.v4_device(&bytes[4..8])?);
         Ok(Membership { source: Some(field::<4>(bytes, 8).into()), ..any_source })
@@ -153,13 +153,13 @@ fn membership(group: IpAddr, device: Option<Device>) -> Membership {
 }
 
 /// Parses `ipv6_mreq`.
-fn parse_v6_request(value: OptionValue<'_>) -> Result<Membership, Errno> {
+fn parse_v6_request(value: OptionValue<'_>) -> Result<Membership> {
     let bytes = value.take(size_of::<libc::ipv6_mreq>())?;
     Ok(membership(field::<16>(bytes, 0).into(), Device::with_index(i32::from_ne_bytes(field(bytes, 16)))?))
 }
 
 /// Parses `group_req`, which has one address, or `group_source_req`, which has two.
-fn parse_group_request(value: OptionValue<'_>, family: Family, addresses: usize) -> Result<Membership, Errno> {
+fn parse_group_request(value: OptionValue<'_>, family: Family, addresses: usize) -> Result<Membership> {
     let bytes = value.take(GROUP_OFFSET + addresses * STORAGE_BYTES)?;
     let mut addresses = bytes[GROUP_OFFSET..].chunks(STORAGE_BYTES).map(|name| family.parse(name).map(|it| it.ip()));
     let mut next = || addresses.next().transpose().map_err(|_| Errno::ADDRNOTAVAIL);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use nix::libc::*;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::ip::{DEFAULT_HOP_LIMIT, Marks};
 
 use crate::routes::Device;
@@ -183,7 +183,7 @@ impl IntegerOption {
     }
 
     /// Returns the value to store.
-    pub fn accept(self, value: i32) -> Result<i32, Errno> {
+    pub fn accept(self, value: i32) -> Result<i32> {
         let stored = match self.rule {
             Rule::Flag => Some(i32::from(value != 0)),
             Rule::RangeOrDefault(..) if value == -1 => Some(self.default),
@@ -201,11 +201,11 @@ impl<'a> OptionValue<'a> {
     pub const MAX_BYTES: usize = 264;
 
     /// Returns the first bytes, or the error for a value that is too short or unreadable.
-    pub(crate) fn take(self, count: usize) -> Result<&'a [u8], Errno> {
+    pub(crate) fn take(self, count: usize) -> Result<&'a [u8]> {
         if self.length < count { Err(Errno::INVAL) } else { self.bytes.get(..count).ok_or(Errno::FAULT) }
     }
 
-    pub(crate) fn integer(self) -> Result<i32, Errno> {
+    pub(crate) fn integer(self) -> Result<i32> {
         self.take(size_of::<i32>()).map(|bytes| i32::from_ne_bytes(crate::sockaddr::field(bytes, 0)))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use nix::libc;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 use crate::options::{BIND_WITHOUT_PORT, REUSE_ADDRESS, REUSE_PORT, V4_FREE_BIND, V6_FREE_BIND, V6_ONLY};
 use crate::packet::NetPacket;
@@ -54,7 +54,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux.
-    pub fn bind(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+    pub fn bind(&mut self, id: SocketId, name: &[u8]) -> Result<()> {
         let address = self.check_binding(&self.sockets[id], name)?;
         let socket = &mut self.sockets[id];
         let unbound = SocketAddr::new(socket.family.wildcard(), socket.local.port());
@@ -75,7 +75,7 @@ impl Stack {
     }
 
     /// Returns the address in a `sockaddr`. The checks are in Linux's order.
-    fn check_binding(&self, socket: &Socket, name: &[u8]) -> Result<SocketAddr, Errno> {
+    fn check_binding(&self, socket: &Socket, name: &[u8]) -> Result<SocketAddr> {
         let address = socket.family.parse_unchecked(name)?;
         let ip = address.ip();
         let is_legacy = socket.family == Family::V4 && family_number(name)? == libc::AF_UNSPEC && ip.is_unspecified();
@@ -93,7 +93,7 @@ impl Stack {
     }
 
     /// Takes the port in a socket's address, or for 0 an ephemeral one.
-    pub(crate) fn claim_port(&mut self, id: SocketId) -> Result<(), Errno> {
+    pub(crate) fn claim_port(&mut self, id: SocketId) -> Result<()> {
         let port = match self.sockets[id].local.port() {
             0 => self.ephemeral_port(|stack, port| stack.is_port_free(id, port)),
             port => Some(port).filter(|port| self.may_use_port(id, *port)),
@@ -103,7 +103,7 @@ impl Stack {
     }
 
     /// Gives a socket an ephemeral port, unless it has a port.
-    pub(crate) fn autobind(&mut self, id: SocketId) -> Result<(), Errno> {
+    pub(crate) fn autobind(&mut self, id: SocketId) -> Result<()> {
         if self.sockets[id].holds_port {
             return Ok(());
         }

@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::addresses::ipv6_of;
 
 /// The MTU of `eth0`. As with segmentation offload, a TCP packet may hold many segments.
@@ -32,7 +32,7 @@ impl Device {
     pub const ALL: [Self; 2] = [Self::Loopback, Self::Ethernet];
 
     /// Returns `None` for the index 0, which leaves the choice to the stack.
-    pub fn with_index(index: i32) -> Result<Option<Self>, Errno> {
+    pub fn with_index(index: i32) -> Result<Option<Self>> {
         let device = Self::ALL.into_iter().find(|device| *device as i32 == index);
         if device.is_none() && index != 0 { Err(Errno::NODEV) } else { Ok(device) }
     }
@@ -81,7 +81,7 @@ impl Routes {
     }
 
     /// Returns the source and destination of packets from a socket's address to `to`.
-    pub fn route(self, bound: IpAddr, device: Option<Device>, to: IpAddr) -> Result<[IpAddr; 2], Errno> {
+    pub fn route(self, bound: IpAddr, device: Option<Device>, to: IpAddr) -> Result<[IpAddr; 2]> {
         let from = Some(bound).filter(|bound| !bound.is_unspecified() && !self.is_group(*bound));
         // As a destination, the wildcard means this node.
         let to = match from {

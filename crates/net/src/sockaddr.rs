@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use nix::libc;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 
 const V4_BYTES: usize = size_of::<libc::sockaddr_in>();
 const V6_BYTES: usize = size_of::<libc::sockaddr_in6>();
@@ -38,7 +38,7 @@ impl Family {
     }
 
     /// Parses a `sockaddr`, whichever family it claims to have.
-    pub(crate) fn parse_unchecked(self, name: &[u8]) -> Result<SocketAddr, Errno> {
+    pub(crate) fn parse_unchecked(self, name: &[u8]) -> Result<SocketAddr> {
         let ip = match self {
             Self::V4 if name.len() >= V4_BYTES => IpAddr::from(field::<4>(name, 4)),
             Self::V6 if name.len() >= MIN_V6_BYTES => IpAddr::from(field::<16>(name, 8)).to_canonical(),
@@ -47,13 +47,13 @@ impl Family {
         Ok(SocketAddr::new(ip, u16::from_be_bytes(field(name, 2))))
     }
 
-    pub(crate) fn parse(self, name: &[u8]) -> Result<SocketAddr, Errno> {
+    pub(crate) fn parse(self, name: &[u8]) -> Result<SocketAddr> {
         let address = self.parse_unchecked(name)?;
         if family_number(name)? == self.number() { Ok(address) } else { Err(Errno::AFNOSUPPORT) }
     }
 }
 
-pub fn family_number(name: &[u8]) -> Result<i32, Errno> {
+pub fn family_number(name: &[u8]) -> Result<i32> {
     name.first_chunk().map(|bytes| u16::from_ne_bytes(*bytes).into()).ok_or(Errno::INVAL)
 }
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::base::NodeName;
 
 use crate::options::{SocketOptions, V6_ONLY};
@@ -207,7 +207,7 @@ impl Socket {
         }
     }
 
-    pub fn check_error(&mut self) -> Result<(), Errno> {
+    pub fn check_error(&mut self) -> Result<()> {
         self.error.take().map_or(Ok(()), Err)
     }
 }

@@ -2,7 +2,7 @@
 
 use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET, SOL_TCP, SOL_UDP};
 use rustix::event::PollFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::ip::octets_of;
 
 use crate::options::{self as option, CORE_BUFFER_BYTES, Direction, IntegerOption, OptionValue};
@@ -34,7 +34,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux. An option that the stack lacks gives `ENOPROTOOPT`.
-    pub fn set_option(&mut self, id: SocketId, key: (i32, i32), value: OptionValue<'_>) -> Result<(), Errno> {
+    pub fn set_option(&mut self, id: SocketId, key: (i32, i32), value: OptionValue<'_>) -> Result<()> {
         if !self.sockets[id].has_level(key.0) {
             return Err(Errno::NOPROTOOPT);
         }
@@ -72,7 +72,7 @@ impl Stack {
     ///
     /// # Errors
     /// As on Linux. An option that the stack lacks gives `ENOPROTOOPT`.
-    pub fn get_option(&mut self, id: SocketId, key: (i32, i32), room: usize) -> Result<Vec<u8>, Errno> {
+    pub fn get_option(&mut self, id: SocketId, key: (i32, i32), room: usize) -> Result<Vec<u8>> {
         let socket = &self.sockets[id];
         let mut bytes = match key {
             _ if !socket.has_level(key.0) => {
@@ -108,7 +108,7 @@ impl Socket {
         }
     }
 
-    fn set_option(&mut self, key: (i32, i32), value: OptionValue<'_>) -> Result<(), Errno> {
+    fn set_option(&mut self, key: (i32, i32), value: OptionValue<'_>) -> Result<()> {
         let text =
             || value.take(value.length.min(NAME_BYTES - 1)).map(|it| it.split(|byte| *byte == 0).next().unwrap_or(it));
         match key {
@@ -136,7 +136,7 @@ impl Socket {
         Ok(())
     }
 
-    fn set_integer(&mut self, (level, name): (i32, i32), value: OptionValue<'_>) -> Result<(), Errno> {
+    fn set_integer(&mut self, (level, name): (i32, i32), value: OptionValue<'_>) -> Result<()> {
         let (found, is_stream) = (IntegerOption::find(level, name), self.transport == SocketProtocol::Tcp);
         // IPv4 also takes a single byte, and most of its options take nothing for 0.
         let number = match (level, value.length) {
@@ -171,7 +171,7 @@ impl Socket {
         Ok(())
     }
 
-    fn get_option(&self, key: (i32, i32)) -> Result<Vec<u8>, Errno> {
+    fn get_option(&self, key: (i32, i32)) -> Result<Vec<u8>> {
         let (options, is_stream) = (&self.options, self.transport == SocketProtocol::Tcp);
         let buffer = |option, of_stream: u64| {
             options.positive(option).unwrap_or(if is_stream { of_stream } else { CORE_BUFFER_BYTES as u64 })
@@ -259,7 +259,7 @@ impl Socket {
 }
 
 /// Parses a `timeval`. Zero means no timeout, and a negative time means that no call waits.
-fn parse_timeout(value: OptionValue<'_>) -> Result<Option<Nanoseconds>, Errno> {
+fn parse_timeout(value: OptionValue<'_>) -> Result<Option<Nanoseconds>> {
     let bytes = value.take(size_of::<libc::timeval>())?;
     match [0, 8].map(|offset| i64::from_ne_bytes(field(bytes, offset))) {
         [_, ..0 | 1_000_000..] => Err(Errno::DOM),

@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use nix::libc;
 use rustix::event::PollFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, Result};
 use splitbrain_core::ip::Marks;
 
 use crate::ancillary::ControlWriter;
-use crate::message::{ReadRequest, ReadResult, WriteRequest};
+use crate::message::{Fetch, ReadRequest, ReadResult, Sink, WriteRequest};
 use crate::options::{CORK, FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
 use crate::packet::{Hop, NetPacket, PacketBody, TcpSegment};
 use crate::socket::{Reported, Socket, SocketId};
@@ -30,7 +30,7 @@ struct Portion {
 }
 
 impl Stack {
-    pub(crate) fn connect_stream(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+    pub(crate) fn connect_stream(&mut self, id: SocketId, name: &[u8]) -> Result<()> {
         let socket = &self.sockets[id];
         match (socket.reported, socket.state()) {
             (Reported::Disconnecting, _) => Err(Errno::INVAL),
@@ -44,7 +44,7 @@ impl Stack {
     ///
     /// # Errors
     /// `EALREADY` while the handshake goes on, and otherwise why it has failed.
-    pub fn finish_connect(&mut self, id: SocketId) -> Result<(), Errno> {
+    pub fn finish_connect(&mut self, id: SocketId) -> Result<()> {
         let socket = &mut self.sockets[id];
         match socket.state() {
             state if state.is_handshake() => Err(Errno::ALREADY),
@@ -60,7 +60,7 @@ impl Stack {
         }
     }
 
-    fn open_connection(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+    fn open_connection(&mut self, id: SocketId, name: &[u8]) -> Result<()> {
         let socket = &self.sockets[id];
         let to = socket.family.parse(name)?;
         if self.routes.is_group(to.ip()) {
@@ -89,7 +89,7 @@ impl Stack {
     }
 
     /// Returns the source and destination of the packets that a socket sends to an address.
-    pub(crate) fn route_from(&self, socket: &Socket, to: IpAddr) -> Result<[IpAddr; 2], Errno> {
+    pub(crate) fn route_from(&self, socket: &Socket, to: IpAddr) -> Result<[IpAddr; 2]> {
         // The IPv6 wildcard means IPv4 to a socket that is bound to an IPv4-mapped address.
         let is_mapped = to.is_ipv6() && to.is_unspecified() && socket.local.is_ipv4();
         let to = if is_mapped { Ipv4Addr::LOCALHOST.into() } else { to };
@@ -140,7 +140,7 @@ impl Stack {
         self.wake(id, PollFlags::ERR);
     }
 
-    pub(crate) fn shut_down_stream(&mut self, id: SocketId, [reads, writes]: [bool; 2]) -> Result<(), Errno> {
+    pub(crate) fn shut_down_stream(&mut self, id: SocketId, [reads, writes]: [bool; 2]) -> Result<()> {
         let socket = &mut self.sockets[id];
         let state = socket.state();
         if socket.reported == Reported::Connecting {
@@ -181,12 +181,7 @@ impl Stack {
         });
     }
 
-    pub(crate) fn write_stream(
-        &mut self,
-        id: SocketId,
-        request: &WriteRequest<'_>,
-        fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
-    ) -> Result<usize, Errno> {
+    pub(crate) fn write_stream(&mut self, id: SocketId, request: &WriteRequest<'_>, fetch: Fetch<'_>) -> Result<usize> {
         let socket = &mut self.sockets[id];
         let state = socket.state();
         if request.has(libc::MSG_FASTOPEN) {
@@ -221,12 +216,7 @@ impl Stack {
         Ok(data.len())
     }
 
-    pub(crate) fn read_stream(
-        &mut self,
-        id: SocketId,
-        request: &ReadRequest,
-        store: impl FnOnce(&[u8]) -> Result<(), Errno>,
-    ) -> Result<ReadResult, Errno> {
+    pub(crate) fn read_stream(&mut self, id: SocketId, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
         let socket = &mut self.sockets[id];
         match socket.state() {
             _ if request.has(libc::MSG_ERRQUEUE) => return Err(Errno::AGAIN),
@@ -286,7 +276,7 @@ impl Socket {
     }
 
     /// Succeeds if a read that has found nothing is at the end of the stream.
-    fn explain_empty_read(&mut self) -> Result<(), Errno> {
+    fn explain_empty_read(&mut self) -> Result<()> {
         if self.has_peer_finished() {
             return Ok(());
         }
@@ -298,11 +288,7 @@ impl Socket {
         }
     }
 
-    fn read_urgent(
-        &mut self,
-        request: &ReadRequest,
-        store: impl FnOnce(&[u8]) -> Result<(), Errno>,
-    ) -> Result<ReadResult, Errno> {
+    fn read_urgent(&mut self, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
         if self.options.is_on(URGENT_INLINE) {
             return Err(Errno::INVAL);
         }

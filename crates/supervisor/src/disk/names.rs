@@ -13,23 +13,13 @@ use crate::state::Supervisor;
 /// A disk call that has begun, or nothing. It is logged only if the kernel carries it out.
 #[derive(Default)]
 pub struct DiskChange {
-    changes: Vec<(PreparedChange, CallLabel)>,
+    pub(super) changes: Vec<(PreparedChange, CallLabel)>,
     /// With the earlier state of the file.
-    space: Option<(SpaceChange, Metadata)>,
-}
-
-impl DiskChange {
-    pub(super) fn with_space(self, change: SpaceChange, before: &Metadata) -> Self {
-        Self { space: Some((change, before.clone())), ..self }
-    }
+    pub(super) space: Option<(SpaceChange, Metadata)>,
 }
 
 impl Disk {
-    pub(super) fn begin_change<const N: usize>(
-        &mut self,
-        call: DiskCall,
-        changes: [FileChange<'_>; N],
-    ) -> Result<DiskChange, Errno> {
+    pub(super) fn begin_change(&mut self, call: DiskCall, changes: Vec<FileChange<'_>>) -> Result<DiskChange, Errno> {
         let label = self.begin_call(call)?;
         let changes = changes.into_iter().map(|change| (self.log.prepare(change), label.clone())).collect();
         Ok(DiskChange { changes, space: None })
@@ -80,7 +70,7 @@ impl Supervisor {
         disk.renames += u64::from(call.operation == DiskOperation::Rename);
         // The entry of the data directory itself is outside of it.
         if can_be_undone && call.file != ROOT {
-            disk.begin_change(call, [change])
+            disk.begin_change(call, vec![change])
         } else {
             disk.begin_irreversible(call, change, LogLimit::Boundary)
         }

@@ -12,7 +12,7 @@ use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
 use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange, SyncTarget};
 
-use crate::action::SyscallAction::{Execute, PassThrough};
+use crate::action::SyscallAction::{self, Execute, PassThrough};
 use crate::action::{Handled, OnExit, execute};
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::names::DiskChange;
@@ -83,18 +83,11 @@ impl Supervisor {
         self.disk.as_ref()?.name_of_open(tid, file)
     }
 
-    /// Runs the handler of a syscall that writes to `file`. `request` returns `None` if the syscall will write nothing.
-    pub fn write_to_disk(
-        &mut self,
-        tid: Tid,
-        syscall: &Registers,
-        file: &Descriptor,
-        request: impl FnOnce(&Self) -> Option<RequestedWrite>,
-        handler: impl FnOnce(&mut Self) -> Handled,
-    ) -> Handled {
-        let Some(write) = self.begin_disk_write(tid, file, request)? else { return handler(self) };
+    /// Extends the action for a syscall, so that it finishes the write that has begun.
+    pub fn with_disk_write(&mut self, syscall: &Registers, write: Option<DiskWrite>, action: SyscallAction) -> Handled {
+        let Some(write) = write else { return Ok(action) };
         let is_mapped = self.disk.as_ref().is_some_and(|disk| disk.log.is_mapped(HostInode::of(&write.metadata)));
-        let (rewritten, on_exit): (_, OnExit) = match handler(self)? {
+        let (rewritten, on_exit): (_, OnExit) = match action {
             Execute(rewritten, on_exit) => (rewritten, on_exit),
             PassThrough if write.is_synchronous || is_mapped => {
                 // Stops end turns, and so the disk must add none to the count.
@@ -120,12 +113,12 @@ impl Supervisor {
         })
     }
 
-    /// Returns `None` if the write is no disk call.
+    /// Returns `None` if the write is no disk call. `request` returns `None` if the syscall will write nothing.
     pub fn begin_disk_write(
         &mut self,
         tid: Tid,
         file: &Descriptor,
-        request: impl FnOnce(&Self) -> Option<RequestedWrite>,
+        request: &dyn Fn(&Self) -> Option<RequestedWrite>,
     ) -> Result<Option<DiskWrite>, Errno> {
         if self.follows_outside(file.inode) && self.name_on_disk(tid, file).is_none() {
             if let Some(request) = request(self) {
@@ -143,11 +136,10 @@ impl Supervisor {
         let end = start.checked_add(length).filter(|end| is_valid && i64::try_from(*end).is_ok());
         let (Some(end), Some(disk)) = (end, self.disk_at_present()) else { return Ok(None) };
         let link = fd_link(tid, file.fd);
-        let fault = match disk.fails(DiskAccess::Writes, &name) {
-            true => Some(CallFault::Fail),
-            false => {
-                disk.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata).then_some(CallFault::Full)
-            }
+        let fault = if disk.fails(DiskAccess::Writes, &name) {
+            Some(CallFault::Fail)
+        } else {
+            disk.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata).then_some(CallFault::Full)
         };
         let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, &name) };
         let label = disk.begin_call(call)?;
@@ -198,9 +190,9 @@ impl Supervisor {
             && let Some(name) = disk.name_at(file)
         {
             let call = DiskCall { bytes: Some(length), ..call_on(DiskOperation::Resize, &name) };
-            change = disk.begin_change(call, [FileChange::Resize { file, metadata, length }])?;
+            change = disk.begin_change(call, vec![FileChange::Resize { file, metadata, length }])?;
         }
-        Ok(change.with_space(SpaceChange::Truncate(length), metadata))
+        Ok(DiskChange { space: Some((SpaceChange::Truncate(length), metadata.clone())), ..change })
     }
 
     /// Begins `fallocate`.
@@ -230,15 +222,15 @@ impl Supervisor {
         let resize = FileChange::Resize { file, metadata, length: new_length };
         let call = DiskCall { bytes: Some(new_length), fault, ..call_on(DiskOperation::Resize, &name) };
         let change = match mode & !libc::FALLOC_FL_KEEP_SIZE {
-            0 => disk.begin_change(call, [resize]),
+            0 => disk.begin_change(call, vec![resize]),
             mode if mode & !ZEROES == 0 => {
                 let call =
                     DiskCall { operation: DiskOperation::Write, offset: Some(start), bytes: Some(length), ..call };
-                disk.begin_change(call, [FileChange::PunchHole { file, metadata, range: start..end }, resize])
+                disk.begin_change(call, vec![FileChange::PunchHole { file, metadata, range: start..end }, resize])
             }
             _ => disk.begin_irreversible(call, resize, LogLimit::ShiftedRange),
         };
-        Ok(change?.with_space(space, metadata))
+        Ok(DiskChange { space: Some((space, metadata.clone())), ..change? })
     }
 
     /// Notes a read, and fails if reads of the file fail.

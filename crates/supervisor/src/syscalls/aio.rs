@@ -182,7 +182,7 @@ impl Supervisor {
         let (offset, flags) =
             (Some(request.aio_offset.cast_unsigned()), request.aio_rw_flags.cast_signed() & !RWF_APPEND);
         let length = Iovec::total_length(buffers);
-        let write = self.begin_disk_write(tid, descriptor, |_| Some(RequestedWrite { offset, length, flags }))?;
+        let write = self.begin_disk_write(tid, descriptor, &|_| Some(RequestedWrite { offset, length, flags }))?;
         let written = copy_chunks(buffers, request.aio_offset, |address, length, offset| {
             file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
         });
@@ -190,10 +190,8 @@ impl Supervisor {
             return Ok((written, SyncEnd::default()));
         }
         self.note_modified(descriptor.inode);
-        Ok((
-            written,
-            write.and_then(|write| self.finish_disk_write(write, written.cast_unsigned())).unwrap_or_default(),
-        ))
+        let end = write.and_then(|write| self.finish_disk_write(write, written.cast_unsigned()));
+        Ok((written, end.unwrap_or_default()))
     }
 }
 

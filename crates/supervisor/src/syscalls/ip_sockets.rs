@@ -213,9 +213,7 @@ impl Supervisor {
 
     /// Fails a nonblocking syscall with `EAGAIN`. A loop of these has to let packets and time pass.
     pub fn fail_empty_poll(&mut self) -> Handled {
-        self.clock
-            .count_empty_polls(1)
-            .map(|until| Throttle { until, result: failure(Errno::AGAIN) })
-            .ok_or(Errno::AGAIN)
+        let until = self.clock.count_empty_polls(1).ok_or(Errno::AGAIN)?;
+        Ok(Throttle { until, result: failure(Errno::AGAIN) })
     }
 }

@@ -26,8 +26,12 @@ pub fn splice(
     supervisor: &mut Supervisor,
     tid: Tid,
     syscall: &Registers,
-    [from, to]: [&Rc<Descriptor>; 2],
+    from: &Rc<Descriptor>,
+    to: &Rc<Descriptor>,
 ) -> Option<Handled> {
+    if ![libc::SYS_sendfile, libc::SYS_splice].contains(&syscall.number()) {
+        return None;
+    }
     let call = |file: &Rc<Descriptor>, socket| SocketCall { tid, syscall: *syscall, file: Rc::clone(file), socket };
     let args = syscall.args();
     let (offsets, length, flags) = match syscall.number() {
@@ -37,11 +41,6 @@ pub fn splice(
     let (is_sendfile, length) = (syscall.number() == libc::SYS_sendfile, length.min(i32::MAX as u64) as usize);
     let is_nonblocking = flags & libc::SPLICE_F_NONBLOCK != 0;
     Some(match (&from.kind, &to.kind) {
-        (FileKind::IpSocket(_), _) | (_, FileKind::IpSocket(_))
-            if !is_sendfile && syscall.number() != libc::SYS_splice =>
-        {
-            return None;
-        }
         (FileKind::Regular | FileKind::Substitute(_) | FileKind::MemoryDevice, FileKind::IpSocket(socket))
             if is_sendfile =>
         {
@@ -51,16 +50,12 @@ pub fn splice(
             Err(Errno::SPIPE)
         }
         (FileKind::Pipe, FileKind::IpSocket(socket)) if !is_sendfile => {
-            let call = call(to, *socket);
-            supervisor
-                .wait_for_pipe(tid, from, PollFlags::IN, is_nonblocking)
-                .unwrap_or_else(|| supervisor.send_pipe(&call, from, length))
+            let wait = supervisor.wait_for_pipe(tid, from, PollFlags::IN, is_nonblocking);
+            wait.unwrap_or_else(|| supervisor.send_pipe(&call(to, *socket), from, length))
         }
         (FileKind::IpSocket(socket), FileKind::Pipe) => {
-            let call = call(from, *socket);
-            supervisor
-                .wait_for_pipe(tid, to, PollFlags::OUT, is_nonblocking)
-                .unwrap_or_else(|| supervisor.fill_pipe(&call, to, length))
+            let wait = supervisor.wait_for_pipe(tid, to, PollFlags::OUT, is_nonblocking);
+            wait.unwrap_or_else(|| supervisor.fill_pipe(&call(from, *socket), to, length))
         }
         (FileKind::IpSocket(_), _) | (_, FileKind::IpSocket(_)) => Err(Errno::INVAL),
         _ => return None,

@@ -11,16 +11,16 @@ use rustix::net::sockopt::{Timeout, socket_type};
 use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 
 use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, Pollfd, Timespec};
-use crate::action::SyscallAction::{Block, PassThrough, Restart, Throttle};
+use crate::action::SyscallAction::{Block, PassThrough, Restart};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::Tid;
 use crate::machine::virtual_files::Content;
 use crate::memory::access_ok;
-use crate::registers::{Registers, failure};
+use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::ip_transfer;
-use crate::syscalls::transfer::{TransferAttempt, message_flags};
+use crate::syscalls::transfer::message_flags;
 use crate::time::{MILLISECOND, Nanoseconds};
 
 /// Where a read puts what it receives.
@@ -101,10 +101,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
         || message_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
     {
         // A loop of such reads has to let packets and time pass.
-        return supervisor
-            .clock
-            .count_empty_polls(1)
-            .map(|until| Ok(Throttle { until, result: failure(Errno::AGAIN) }));
+        return supervisor.fail_empty_poll().ok().map(Ok);
     }
     let buffers = supervisor.check_read_args(tid, syscall).ok()?.buffers;
     if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {
@@ -116,9 +113,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
     {
         // A FIFO that has never had a writer is at its end, although `poll` does not say so.
         let interests = vec![(file, PollFlags::IN)];
-        return Some(
-            supervisor.attempt_transfer(tid, TransferAttempt { rest: *syscall, interests, total: 0, deadline: None }),
-        );
+        return Some(supervisor.attempt_transfer(tid, *syscall, interests, 0, None));
     }
     let terminal_deadline = || terminal_timeout(&file).map(|timeout| supervisor.clock.now() + timeout);
     let deadline = supervisor.socket_deadline(&file, Timeout::Recv).or_else(terminal_deadline);
@@ -148,7 +143,7 @@ fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc
     if message_flags(syscall) & libc::MSG_PEEK == 0 {
         let rest = supervisor.rest_of(tid, syscall, &buffers);
         let interests = vec![(file, PollFlags::IN)];
-        return supervisor.attempt_transfer(tid, TransferAttempt { rest, interests, total, deadline });
+        return supervisor.attempt_transfer(tid, rest, interests, total, deadline);
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {

@@ -21,17 +21,6 @@ use crate::registers::{Registers, failure, is_interruption};
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 
-/// A blocking syscall that is about to be attempted.
-pub struct TransferAttempt {
-    /// The syscall for what is still missing.
-    pub rest: Registers,
-    /// The files for which it may have to wait.
-    pub interests: Vec<Interest>,
-    /// The syscall is complete with so many bytes in all. With 0, any result completes it.
-    pub total: u64,
-    pub deadline: Option<Nanoseconds>,
-}
-
 pub fn is_accept(syscall: &Registers) -> bool {
     [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number())
 }
@@ -67,10 +56,15 @@ impl Drop for Nonblocking {
 }
 
 impl Supervisor {
+    /// Attempts `rest`, the syscall for what is still missing, and otherwise waits for `interests`. The transfer is
+    /// complete with `total` bytes in all. With 0, any result completes it.
     pub fn attempt_transfer(
         &mut self,
         tid: Tid,
-        TransferAttempt { rest, interests, total, deadline }: TransferAttempt,
+        rest: Registers,
+        interests: Vec<Interest>,
+        total: u64,
+        deadline: Option<Nanoseconds>,
     ) -> Handled {
         let nonblocking: Vec<_> = interests.iter().filter_map(|(file, _)| Nonblocking::set(file)).collect();
         let before = self.tasks[tid].transferred();
@@ -109,14 +103,13 @@ impl Supervisor {
         }
     }
 
-    /// Returns the syscall with which a read or write begins or continues.
+    /// Returns the syscall with which a read or write begins or continues. It continues without addresses, at the first
+    /// buffer that has not been transferred in full.
     pub fn rest_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
-        if self.tasks[tid].transferred() == 0 { *syscall } else { self.next_buffer_of(tid, syscall, buffers) }
-    }
-
-    /// Returns a syscall without addresses for the first buffer that has not been transferred in full.
-    fn next_buffer_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
         let (transferred, mut end) = (self.tasks[tid].transferred(), 0);
+        if transferred == 0 {
+            return *syscall;
+        }
         let current = buffers.iter().find(|buffer| {
             end += buffer.iov_len;
             end > transferred

@@ -28,12 +28,6 @@ const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
 /// How many control messages of one `msghdr` are searched for credentials.
 const MAX_CONTROL_MESSAGES: usize = 64;
 
-/// The pid in an `SCM_CREDENTIALS` message, which has been replaced by the real one.
-pub struct CredentialsPatch {
-    pub address: Address,
-    pub virtual_pid: VirtualPid,
-}
-
 pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
     let [_, level, name, value, length, _] = syscall.args();
@@ -217,12 +211,15 @@ impl AddressBuffer {
 }
 
 impl Supervisor {
-    /// Puts the real pid into the credentials that a `sendmsg` passes, if there are any.
-    pub fn patch_credentials(&self, tid: Tid, syscall: &Registers) -> Option<CredentialsPatch> {
+    /// Executes a `sendmsg` with the real pid in its credentials. Returns `None` if it passes none.
+    pub fn send_credentials(&self, tid: Tid, syscall: &Registers) -> Option<Handled> {
         let address = self.find_credentials(tid, syscall.args()[1])?;
         let virtual_pid = VirtualPid(self.memory(tid).read(address).ok()?);
         self.tasks.process_of(tid).memory.poke(address, &self.tasks.real_pid(virtual_pid)?.as_raw());
-        Some(CredentialsPatch { address, virtual_pid })
+        Some(execute(*syscall, move |supervisor, _| {
+            supervisor.tasks.process_of(tid).memory.poke(address, &virtual_pid.0);
+            Ok(PassThrough)
+        }))
     }
 
     /// Returns the address of the pid in the `SCM_CREDENTIALS` of a `msghdr`.

@@ -10,7 +10,7 @@ use rustix::net::sockopt::Timeout;
 
 use crate::abi::{Iovec, NULL};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
-use crate::action::{Handled, execute, on_success};
+use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::writes::RequestedWrite;
 use crate::ids::{Fd, Tid};
@@ -18,7 +18,7 @@ use crate::machine::virtual_files::Content;
 use crate::network::netlink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::transfer::{TransferAttempt, message_flags};
+use crate::syscalls::transfer::message_flags;
 use crate::syscalls::{ip_splice, ip_transfer};
 use crate::wait::{Channel, WaitReason};
 
@@ -30,16 +30,11 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     supervisor.note_hidden_write(&file);
     match &file.kind {
-        FileKind::Regular if syscall.args()[2] != 0 => supervisor.write_to_disk(
-            tid,
-            syscall,
-            &file,
-            |it| request_of_write(it, tid, syscall),
-            |supervisor| {
-                supervisor.note_modified(file.inode);
-                Ok(PassThrough)
-            },
-        ),
+        FileKind::Regular if syscall.args()[2] != 0 => {
+            let write = supervisor.begin_disk_write(tid, &file, &|it| request_of_write(it, tid, syscall))?;
+            supervisor.note_modified(file.inode);
+            supervisor.with_disk_write(syscall, write, PassThrough)
+        }
         FileKind::Substitute(substitute)
             if !matches!(substitute.file.content, Content::Random | Content::Assertions) =>
         {
@@ -90,14 +85,10 @@ fn write_to_socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, f
         return netlink::send(supervisor, tid, syscall, cookie).map(Return);
     }
     let has_header = syscall.number() == libc::SYS_sendmsg && syscall.args()[1] != NULL;
-    let credentials = if has_header { supervisor.patch_credentials(tid, syscall) } else { None };
-    match credentials {
-        Some(patch) => execute(*syscall, move |supervisor, _| {
-            supervisor.tasks.process_of(tid).memory.poke(patch.address, &patch.virtual_pid.0);
-            Ok(PassThrough)
-        }),
-        None => write_to_stream(supervisor, tid, syscall, file),
+    if has_header && let Some(handled) = supervisor.send_credentials(tid, syscall) {
+        return handled;
     }
+    write_to_stream(supervisor, tid, syscall, file)
 }
 
 fn write_to_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
@@ -121,7 +112,7 @@ fn write_to_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, f
     let total = if matches!(file.kind, FileKind::Notifier) { 0 } else { total };
     let (rest, deadline) =
         (supervisor.rest_of(tid, syscall, &buffers), supervisor.socket_deadline(&file, Timeout::Send));
-    supervisor.attempt_transfer(tid, TransferAttempt { rest, interests: vec![(file, PollFlags::OUT)], total, deadline })
+    supervisor.attempt_transfer(tid, rest, vec![(file, PollFlags::OUT)], total, deadline)
 }
 
 /// Polling a socket says nothing about the queue of a recipient that is named by its address.
@@ -145,22 +136,20 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         return Ok(PassThrough);
     };
     supervisor.check_disk_read(tid, &from)?;
-    if let Some(handled) = ip_splice::splice(supervisor, tid, syscall, [&from, &to]) {
+    if let Some(handled) = ip_splice::splice(supervisor, tid, syscall, &from, &to) {
         return handled;
     }
-    supervisor.write_to_disk(
-        tid,
-        syscall,
-        &to,
-        |it| request_of_copy(it, tid, syscall, &from),
-        |supervisor| splice_in_kernel(supervisor, (tid, syscall), [Rc::clone(&from), Rc::clone(&to)], flags),
-    )
+    let write = supervisor.begin_disk_write(tid, &to, &|it| request_of_copy(it, tid, syscall, &from))?;
+    let action = splice_in_kernel(supervisor, tid, syscall, from, to, flags)?;
+    supervisor.with_disk_write(syscall, write, action)
 }
 
 fn splice_in_kernel(
     supervisor: &mut Supervisor,
-    (tid, syscall): (Tid, &Registers),
-    [from, to]: [Rc<Descriptor>; 2],
+    tid: Tid,
+    syscall: &Registers,
+    from: Rc<Descriptor>,
+    to: Rc<Descriptor>,
     flags: u64,
 ) -> Handled {
     let args = syscall.args();
@@ -188,7 +177,7 @@ fn splice_in_kernel(
         libc::SYS_vmsplice => (syscall.with_arg(3, flags | u64::from(libc::SPLICE_F_NONBLOCK)), 0),
         _ => (*syscall, 0),
     };
-    supervisor.attempt_transfer(tid, TransferAttempt { rest, interests, total, deadline })
+    supervisor.attempt_transfer(tid, rest, interests, total, deadline)
 }
 
 /// The kernel's version depends on the file systems, and fails between two of them.
@@ -208,19 +197,12 @@ pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
         *syscall
     };
     supervisor.check_disk_read(tid, &source)?;
-    let inode = target.inode;
-    supervisor.write_to_disk(
-        tid,
-        syscall,
-        &target,
-        |it| request_of_copy(it, tid, syscall, &source),
-        |_| {
-            on_success(copy, move |supervisor, copied| {
-                if copied > 0 {
-                    supervisor.note_modified(inode);
-                }
-                Ok(copied)
-            })
-        },
-    )
+    let write = supervisor.begin_disk_write(tid, &target, &|it| request_of_copy(it, tid, syscall, &source))?;
+    let action = on_success(copy, move |supervisor, copied| {
+        if copied > 0 {
+            supervisor.note_modified(target.inode);
+        }
+        Ok(copied)
+    })?;
+    supervisor.with_disk_write(syscall, write, action)
 }
