@@ -22,7 +22,7 @@ use crate::uncopied::UncopiedMapping;
 pub const LOG_BYTES: u64 = 256 << 20;
 
 /// The changes of a directory that a power loss can still take.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct UndoLog {
     pub(crate) model: DiskModel,
     pub(crate) limit: u64,
@@ -172,34 +172,13 @@ impl UndoLog {
     /// Returns the log of a directory in which everything is synced.
     #[must_use]
     pub fn new(model: DiskModel) -> Self {
-        Self {
-            model,
-            limit: LOG_BYTES,
-            files: BTreeMap::new(),
-            names: NameLog::default(),
-            ids: BTreeMap::new(),
-            deleted: BTreeMap::new(),
-            removals: BTreeMap::new(),
-            truncated: BTreeMap::new(),
-            last_id: 0,
-            last_provisional_id: u64::MAX,
-            last_position: Position::default(),
-            size_at_most: 0,
-            kept: KeptLog::default(),
-            uncopied: BTreeMap::new(),
-        }
+        Self { model, limit: LOG_BYTES, last_provisional_id: u64::MAX, ..Self::default() }
     }
 
     /// Returns what survives a power loss.
     #[must_use]
     pub fn model(&self) -> DiskModel {
         self.model
-    }
-
-    /// Returns an empty log with the same model.
-    #[must_use]
-    pub fn emptied(&self) -> Self {
-        Self::new(self.model)
     }
 
     /// Reads what a change is about to replace. Nothing else may change the directory until [`UndoLog::record`].
@@ -567,10 +546,9 @@ impl UndoLog {
     }
 
     pub(crate) fn change_file(&mut self, id: FileId, change: impl FnOnce(&mut FileLog)) {
-        if self.files.get_mut(&id).is_some_and(|log| {
-            change(log);
-            log.is_empty()
-        }) {
+        let Some(log) = self.files.get_mut(&id) else { return };
+        change(log);
+        if log.is_empty() {
             self.files.remove(&id);
         }
     }

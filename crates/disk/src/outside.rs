@@ -71,7 +71,7 @@ enum DiskUse {
     Data,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct OutsideFile {
     path: PathBuf,
     /// Another node may delete the file, and the host then reuses its inode.
@@ -109,16 +109,7 @@ impl OutsideFiles {
         }
         let path = path.to_owned();
         if self.files.len() < MAX_OUTSIDE_FILES {
-            let file = OutsideFile {
-                path,
-                created,
-                writer: None,
-                is_synchronous,
-                is_mapped: false,
-                is_linked: false,
-                survival: None,
-            };
-            self.files.insert(inode, file);
+            self.files.insert(inode, OutsideFile { path, created, is_synchronous, ..OutsideFile::default() });
         } else {
             self.first_not_followed.get_or_insert(path);
         }

@@ -106,7 +106,7 @@ impl Disk {
     }
 
     fn crash(&mut self, tearing: Option<Draw>) -> String {
-        let empty = self.log.emptied();
+        let empty = UndoLog::new(self.log.model);
         DiskLoss::summary(
             &std::mem::replace(&mut self.log, empty).lose_power(self.root.path(), tearing).unwrap().losses,
         )

@@ -51,11 +51,8 @@ impl Stack {
         let socket = &mut self.sockets[id];
         (socket.is_orphan, socket.is_read_shut, socket.is_write_shut) = (true, true, true);
         self.close_stream(id);
-        if self
-            .sockets
-            .by_id
-            .get(&id)
-            .is_some_and(|it| it.connection.as_ref().is_none_or(|it| it.state == TcpState::Closed))
+        if let Some(socket) = self.sockets.by_id.get(&id)
+            && socket.connection.as_ref().is_none_or(|it| it.state == TcpState::Closed)
         {
             self.release_port(id);
             self.sockets.by_id.remove(&id);
@@ -122,7 +119,7 @@ impl Stack {
         };
         let socket = &mut self.sockets[id];
         let result = if socket.transport == SocketProtocol::Tcp {
-            self.shut_down_stream(id, [reads, writes])
+            self.shut_down_stream(id, reads, writes)
         } else {
             socket.is_read_shut |= reads;
             socket.is_write_shut |= writes;

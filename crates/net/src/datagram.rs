@@ -7,7 +7,7 @@ use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 
 use crate::ancillary::{ControlWriter, Overrides};
-use crate::message::{Fetch, ReadRequest, ReadResult, Sink, WriteRequest};
+use crate::message::{Drain, Fetch, ReadRequest, ReadResult, WriteRequest};
 use crate::options::{self as option, CORE_BUFFER_BYTES};
 use crate::packet::{NetPacket, PacketBody};
 use crate::routes::Device;
@@ -193,7 +193,12 @@ impl Stack {
         self.wake(id, PollFlags::ERR);
     }
 
-    pub(crate) fn read_datagram(&mut self, id: SocketId, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
+    pub(crate) fn read_datagram(
+        &mut self,
+        id: SocketId,
+        request: &ReadRequest,
+        store: Drain<'_>,
+    ) -> Result<ReadResult> {
         let (socket, is_error) = (&mut self.sockets[id], request.has(libc::MSG_ERRQUEUE));
         let Some(arrival) = (if is_error { Some(socket.take_error()?) } else { socket.take_datagram(request)? }) else {
             return Ok(ReadResult::default());

@@ -48,23 +48,19 @@ impl Stack {
 
     /// Takes a packet from another machine.
     pub fn receive_packet(&mut self, bytes: &[u8]) {
-        if let Some(packet) = decode(bytes) {
-            self.receive(packet);
-        }
+        self.receive(None, bytes);
     }
 
     /// Takes a packet from another node, which may be on the same machine.
     pub fn receive_packet_from(&mut self, sender: Hop, bytes: &[u8]) {
-        let hop = self.routes.is_shared.then_some(sender);
-        if let Some(packet) = decode(bytes) {
-            self.receive(NetPacket { hop, ..packet });
-        }
+        self.receive(self.routes.is_shared.then_some(sender), bytes);
     }
 
-    fn receive(&mut self, packet: NetPacket) {
+    fn receive(&mut self, hop: Option<Hop>, bytes: &[u8]) {
+        let Some(packet) = decode(bytes) else { return };
         let to = packet.destination.ip();
         if self.routes.is_local(to) || self.routes.is_group(to) && matches!(packet.payload, PacketBody::Udp(_)) {
-            self.deliver(packet);
+            self.deliver(NetPacket { hop, ..packet });
             self.settle();
         }
     }
@@ -226,16 +222,13 @@ impl Stack {
         {
             shared.changed.insert(id);
         }
-        for ((timers, old), new) in [&mut self.deadlines, &mut self.expiries]
-            .into_iter()
-            .zip(scheduled)
-            .zip(times)
-            .filter(|((_, old), new)| *old != new)
-        {
-            if let Some(old) = std::mem::replace(old, new) {
-                timers.remove(&(old, id));
+        for (index, timers) in [&mut self.deadlines, &mut self.expiries].into_iter().enumerate() {
+            if scheduled[index] != times[index] {
+                if let Some(old) = std::mem::replace(&mut scheduled[index], times[index]) {
+                    timers.remove(&(old, id));
+                }
+                timers.extend(times[index].map(|new| (new, id)));
             }
-            timers.extend(new.map(|new| (new, id)));
         }
     }
 }

@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
+use splitbrain_core::ip::Segment;
 
 use crate::options::DEFER_ACCEPT_SECONDS;
-use crate::packet::{ACK, NetPacket, PacketBody, RST, TcpSegment};
+use crate::packet::{NetPacket, PacketBody, TcpSegment};
 use crate::sockaddr::sockaddr_of;
 use crate::socket::{Listener, Reported, Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack};
@@ -130,7 +131,10 @@ impl Stack {
         let deferral = options.positive(DEFER_ACCEPT_SECONDS).unwrap_or(0) * SECOND;
         let awaits_data = segment.length() == 0 && self.now < connection.since + deferral;
         let is_full = self.sockets[*parent].listener.as_ref().is_some_and(Listener::is_full);
-        connection.state == TcpState::SynReceived && segment.has(ACK) && !segment.has(RST) && (awaits_data || is_full)
+        connection.state == TcpState::SynReceived
+            && segment.has(Segment::ACK)
+            && !segment.has(Segment::RST)
+            && (awaits_data || is_full)
     }
 
     /// Queues a connection for `accept`, or gives it up if its handshake has failed.

@@ -7,7 +7,7 @@ use rustix::io::Result;
 pub type Fetch<'a> = &'a mut dyn FnMut(usize) -> Result<Vec<u8>>;
 
 /// Takes the bytes of a read.
-pub type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<()>;
+pub type Drain<'a> = &'a mut dyn FnMut(&[u8]) -> Result<()>;
 
 /// A write to a socket.
 #[derive(Clone, Copy, Debug, Default)]

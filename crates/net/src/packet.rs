@@ -5,13 +5,6 @@ use std::net::SocketAddr;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::ip::{Marks, Segment};
 
-pub const FIN: u8 = Segment::FIN;
-pub const SYN: u8 = Segment::SYN;
-pub const RST: u8 = Segment::RST;
-pub const PSH: u8 = Segment::PSH;
-pub const ACK: u8 = Segment::ACK;
-pub const URG: u8 = Segment::URG;
-
 /// The window scale that every SYN announces. It allows windows of 1 MiB.
 pub const WINDOW_SHIFT: u8 = 4;
 
@@ -84,21 +77,23 @@ impl TcpSegment {
 
     /// Returns whether the segment asks for a new connection.
     pub fn is_opening(&self) -> bool {
-        self.flags & (SYN | ACK | RST) == SYN
+        self.flags & (Segment::SYN | Segment::ACK | Segment::RST) == Segment::SYN
     }
 
     /// Returns how many sequence numbers the segment occupies.
     pub fn length(&self) -> u32 {
-        self.data.len() as u32 + u32::from(self.has(SYN)) + u32::from(self.has(FIN))
+        self.data.len() as u32 + u32::from(self.has(Segment::SYN)) + u32::from(self.has(Segment::FIN))
     }
 
     /// Returns the RST that rejects this segment (RFC 9293, section 3.10.7.1). Nothing rejects an RST.
     pub fn rejection(&self) -> Option<Self> {
         let acknowledgement = self.sequence.wrapping_add(self.length());
         match self.flags {
-            _ if self.has(RST) => None,
-            _ if self.has(ACK) => Some(Self { flags: RST, sequence: self.acknowledgement, ..Self::default() }),
-            _ => Some(Self { flags: RST | ACK, acknowledgement, ..Self::default() }),
+            _ if self.has(Segment::RST) => None,
+            _ if self.has(Segment::ACK) => {
+                Some(Self { flags: Segment::RST, sequence: self.acknowledgement, ..Self::default() })
+            }
+            _ => Some(Self { flags: Segment::RST | Segment::ACK, acknowledgement, ..Self::default() }),
         }
     }
 }

@@ -191,13 +191,8 @@ impl Stack {
                 |peer: SocketAddr| peer.ip() == packet.source.ip() && [0, packet.source.port()].contains(&peer.port());
             socket.receives_at(packet.destination.ip(), device) && socket.peer.is_none_or(is_peer)
         };
-        self.receivers
-            .get(&(transport, packet.destination.port()))
-            .into_iter()
-            .flatten()
-            .copied()
-            .filter(fits)
-            .collect()
+        let Some(receivers) = self.receivers.get(&(transport, packet.destination.port())) else { return Vec::new() };
+        receivers.iter().copied().filter(fits).collect()
     }
 
     /// Returns the socket of this node that gets a packet.

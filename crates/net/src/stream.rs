@@ -8,7 +8,7 @@ use rustix::io::{Errno, Result};
 use splitbrain_core::ip::Marks;
 
 use crate::ancillary::ControlWriter;
-use crate::message::{Fetch, ReadRequest, ReadResult, Sink, WriteRequest};
+use crate::message::{Drain, Fetch, ReadRequest, ReadResult, WriteRequest};
 use crate::options::{CORK, FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
 use crate::packet::{Hop, NetPacket, PacketBody, TcpSegment};
 use crate::socket::{Reported, Socket, SocketId};
@@ -110,11 +110,8 @@ impl Stack {
         self.handshakes += 1;
         let mss = self.routes.mtu_to(peer).min(u16::MAX.into()) - HEADER_BYTES[usize::from(peer.is_ipv6())];
         let mss = self.sockets[id].options.positive(MAX_SEGMENT).unwrap_or(u64::MAX).min(mss.into());
-        TcpConnection::new(
-            self.seed.numbered(self.handshakes).below(1 << 32) as u32,
-            mss as u16,
-            hop.is_none() && self.routes.is_local(peer),
-        )
+        let base = self.seed.numbered(self.handshakes).below(1 << 32) as u32;
+        TcpConnection::new(base, mss as u16, hop.is_none() && self.routes.is_local(peer))
     }
 
     /// Returns a socket to its initial state, as Linux's `tcp_disconnect` does.
@@ -140,7 +137,7 @@ impl Stack {
         self.wake(id, PollFlags::ERR);
     }
 
-    pub(crate) fn shut_down_stream(&mut self, id: SocketId, [reads, writes]: [bool; 2]) -> Result<()> {
+    pub(crate) fn shut_down_stream(&mut self, id: SocketId, reads: bool, writes: bool) -> Result<()> {
         let socket = &mut self.sockets[id];
         let state = socket.state();
         if socket.reported == Reported::Connecting {
@@ -216,7 +213,7 @@ impl Stack {
         Ok(data.len())
     }
 
-    pub(crate) fn read_stream(&mut self, id: SocketId, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
+    pub(crate) fn read_stream(&mut self, id: SocketId, request: &ReadRequest, store: Drain<'_>) -> Result<ReadResult> {
         let socket = &mut self.sockets[id];
         match socket.state() {
             _ if request.has(libc::MSG_ERRQUEUE) => return Err(Errno::AGAIN),
@@ -288,7 +285,7 @@ impl Socket {
         }
     }
 
-    fn read_urgent(&mut self, request: &ReadRequest, store: Sink<'_>) -> Result<ReadResult> {
+    fn read_urgent(&mut self, request: &ReadRequest, store: Drain<'_>) -> Result<ReadResult> {
         if self.options.is_on(URGENT_INLINE) {
             return Err(Errno::INVAL);
         }
@@ -334,27 +331,20 @@ impl Socket {
         let has_room = self.is_write_shut || connection.is_none_or(|connection| connection.is_writable(&self.options));
         let urgent = connection.and_then(|connection| connection.receiver.urgent);
         self.awaits_room.set(self.awaits_room.get() || !has_room);
-        let causes = [
-            (state == TcpState::Closed, PollFlags::HUP),
-            (self.has_enough_to_read(), READABLE),
-            (has_room && !state.is_handshake(), WRITABLE),
-            (matches!(urgent, Some((_, UrgentByte::Available(_)))), PollFlags::PRI),
-        ];
-        causes
-            .into_iter()
-            .filter(|(applies, _)| *applies)
-            .map(|(_, events)| events)
-            .chain([self.poll_shared()])
-            .collect()
+        let mut events = PollFlags::empty();
+        events.set(PollFlags::HUP, state == TcpState::Closed);
+        events.set(READABLE, self.has_enough_to_read());
+        events.set(WRITABLE, has_room && !state.is_handshake());
+        events.set(PollFlags::PRI, matches!(urgent, Some((_, UrgentByte::Available(_)))));
+        events | self.poll_shared()
     }
 
     /// Returns the events that mean the same in both protocols.
     pub(crate) fn poll_shared(&self) -> PollFlags {
-        let causes = [
-            (self.is_read_shut && self.is_write_shut, PollFlags::HUP),
-            (self.is_read_shut, READABLE | PollFlags::RDHUP),
-            (self.error.is_some() || !self.inbox.errors.is_empty(), PollFlags::ERR),
-        ];
-        causes.into_iter().filter(|(applies, _)| *applies).map(|(_, events)| events).collect()
+        let mut events = PollFlags::empty();
+        events.set(PollFlags::HUP, self.is_read_shut && self.is_write_shut);
+        events.set(READABLE | PollFlags::RDHUP, self.is_read_shut);
+        events.set(PollFlags::ERR, self.error.is_some() || !self.inbox.errors.is_empty());
+        events
     }
 }

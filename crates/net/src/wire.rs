@@ -2,9 +2,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use splitbrain_core::ip::{IpPacket, IpProtocol, Marks, TcpHeader, icmp_packet, tcp_packet, udp_packet};
+use splitbrain_core::ip::{IpPacket, IpProtocol, Marks, Segment, TcpHeader, icmp_packet, tcp_packet, udp_packet};
 
-use crate::packet::{NetPacket, PacketBody, RST, SYN, TcpSegment, WINDOW_SHIFT};
+use crate::packet::{NetPacket, PacketBody, TcpSegment, WINDOW_SHIFT};
 
 const ICMP_HEADER_BYTES: usize = 8;
 
@@ -41,12 +41,12 @@ pub fn encode(packet: &NetPacket) -> Vec<u8> {
 
 fn encode_options(segment: &TcpSegment) -> Vec<u8> {
     let mut options = Vec::new();
-    if segment.has(SYN) {
+    if segment.has(Segment::SYN) {
         let [high, low] = segment.mss.to_be_bytes();
         options.extend([MSS, 4, high, low, PADDING, WINDOW_SCALE, 3, WINDOW_SHIFT]);
     }
-    if !segment.has(RST) {
-        options.extend(if segment.has(SYN) { [SACK_PERMITTED, 2] } else { [PADDING; 2] });
+    if !segment.has(Segment::RST) {
+        options.extend(if segment.has(Segment::SYN) { [SACK_PERMITTED, 2] } else { [PADDING; 2] });
         options.extend([TIMESTAMPS, 10]);
         options.extend([segment.stamp, segment.echo].map(u32::to_be_bytes).as_flattened());
     }
@@ -112,14 +112,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::packet::ACK;
 
     fn packets(data: &[u8]) -> Vec<NetPacket> {
         let segment = TcpSegment { sequence: u32::MAX, stamp: 7, echo: 8, window: 9, ..TcpSegment::default() };
         let payloads = [
-            PacketBody::Tcp(TcpSegment { flags: SYN, mss: 1_460, ..segment.clone() }),
+            PacketBody::Tcp(TcpSegment { flags: Segment::SYN, mss: 1_460, ..segment.clone() }),
             PacketBody::Tcp(TcpSegment {
-                flags: ACK,
+                flags: Segment::ACK,
                 sack: vec![[1, 2], [3, 4], [5, 6]],
                 data: data.into(),
                 ..segment

@@ -22,7 +22,7 @@ const NANOSECONDS_PER_NODE: Nanoseconds = 40;
 /// 1. `now` never decreases.
 /// 2. `now` and `date_origin` are whole microseconds, which is the master's unit. The nanoseconds
 ///    below that tell successive reads apart.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Clock {
     now: Nanoseconds,
     /// `CLOCK_REALTIME` minus `now`. It changes when the script or the program sets the date.
@@ -33,7 +33,7 @@ pub(crate) struct Clock {
     node_offset: Nanoseconds,
     /// The last value of the TSC.
     tsc: u64,
-    polls: PollCounts,
+    pub polls: PollCounts,
 }
 
 /// The counters that detect busy-waiting.
@@ -51,14 +51,8 @@ pub struct PollCounts {
 
 impl Clock {
     pub fn new(node: u64) -> Self {
-        Self {
-            now: 0,
-            date_origin: Date::default().unix_seconds() * SECOND,
-            master_date: NodeDate::default(),
-            node_offset: node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE,
-            tsc: 0,
-            polls: PollCounts::default(),
-        }
+        let node_offset = node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE;
+        Self { date_origin: Date::default().unix_seconds() * SECOND, node_offset, ..Self::default() }
     }
 
     /// Sets the date with which the node starts, before any process runs.
@@ -216,15 +210,6 @@ impl Clock {
         self.polls.blocks += 1;
     }
 
-    pub fn poll_counts(&self) -> PollCounts {
-        self.polls
-    }
-
-    /// Takes back what was counted for a retry that the program cannot have noticed.
-    pub fn restore_poll_counts(&mut self, counts: PollCounts) {
-        self.polls = counts;
-    }
-
     /// Forgets the polls and TSC reads of the launcher, which must not affect the program.
     pub fn reset_counts(&mut self) {
         (self.polls.empty_polls, self.polls.throttled_reads, self.tsc) = (0, 0, 0);
@@ -358,9 +343,9 @@ mod tests {
         let mut clock = Clock::new(0);
         let mut vdso = clock.for_vdso();
         assert_eq!((0..2 * FREE_POLLS).filter_map(|_| clock.count_read(&mut vdso)).max(), Some(2_048 * MICROSECOND));
-        let counts = clock.poll_counts();
+        let counts = clock.polls;
         clock.count_block();
-        clock.restore_poll_counts(counts);
+        clock.polls = counts;
         assert_eq!(clock.count_read(&mut vdso), Some(2_048 * MICROSECOND));
     }
 

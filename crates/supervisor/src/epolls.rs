@@ -102,11 +102,8 @@ impl Epolls {
         if !self.watchers.entry(key.0).or_default().insert((id, key.1)) {
             return Err(Errno::EXIST);
         }
-        self.instances
-            .entry(id)
-            .or_default()
-            .entries
-            .insert(key, (EpollEvent { events: EventFlags::empty(), ..event }, None));
+        let disabled = EpollEvent { events: EventFlags::empty(), ..event };
+        self.instances.entry(id).or_default().entries.insert(key, (disabled, None));
         self.modify(id, key, event)
     }
 
@@ -244,12 +241,8 @@ impl Epolls {
 
     /// Returns the data of the entries for other instances, which the kernel may report as well.
     pub fn nested_data(&self, id: EpollId) -> Vec<u64> {
+        let Some(instance) = self.instances.get(&id) else { return Vec::new() };
         let first = (EpollMember::Instance(EpollId(0)), Fd(0));
-        self.instances
-            .get(&id)
-            .into_iter()
-            .flat_map(|it| it.entries.range(first..))
-            .map(|(_, (entry, _))| entry.data)
-            .collect()
+        instance.entries.range(first..).map(|(_, (entry, _))| entry.data).collect()
     }
 }

@@ -32,7 +32,7 @@ impl Tid {
 }
 
 /// The id of a process or thread as the program sees it. It is the same in every run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VirtualPid(pub i32);
 
 impl VirtualPid {

@@ -25,7 +25,7 @@ impl Supervisor {
     /// Registers the thread or process that `creator` has just created, and gives it a virtual pid.
     pub fn on_clone(&mut self, creator: Tid, event: i32) -> io::Result<Option<Resume>> {
         let tid = Tid::from_raw(i32::try_from(ptrace::getevent(creator.as_pid())?).map_err(io::Error::other)?);
-        if !self.tasks.take_early_stop(tid) {
+        if !self.tasks.stopped_early.remove(&tid) {
             wait_for(Some(tid))?;
         }
         let syscall = Registers::of(creator)?;
@@ -37,8 +37,8 @@ impl Supervisor {
         let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
         let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };
         if pid != parent {
-            let mut process =
-                Process::new(pid, virtual_tid, self.clock.now())?.forked_from(parent, &self.tasks[parent]);
+            let mut process = Process::new(pid, virtual_tid, self.clock.now())?;
+            process.inherit(parent, &self.tasks[parent]);
             if has_flag(libc::CLONE_FILES) {
                 process.descriptors = Rc::clone(&self.tasks[parent].descriptors);
             }
@@ -172,7 +172,7 @@ impl Supervisor {
         for channel in &[Channel::Anything, Channel::Ipc, Channel::FileSystem] {
             self.tasks.waiters.notify(channel);
         }
-        self.kernel_signals.note_exit();
+        self.kernel_signals.is_check_due = true;
         self.release_vfork_parent(pid);
         // Its timerfds may be open in other processes.
         self.disarm_timers(|target| matches!(target, Target::Signal(owner, ..) if owner == pid));

@@ -92,11 +92,11 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
-        let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
+        let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
-        let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
+        let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
@@ -139,7 +139,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         }
         has_started = true;
         // The master kills a program that writes more than this in a step.
-        supervisor.streams.set_output_limit(limits::BYTES_IN_A_STEP);
+        supervisor.streams.max_output_bytes = limits::BYTES_IN_A_STEP;
         output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
         output.send_to_clock(&format!(r#"{{"type":"done","step":{step}}}"#));
         output.send()?;
@@ -180,7 +180,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     if let Some(network) = &config.network {
         supervisor.network = Some(Network::new(network.clone(), name, rng_seed.named("network"))?);
         if config.options.console == ConsoleKind::Terminal {
-            supervisor.terminal = Some(EmulatedTerminal::new(supervisor.streams.stdin_inode())?);
+            supervisor.terminal = Some(EmulatedTerminal::new(supervisor.streams.stdin_inode)?);
         }
         if !argv.is_empty() {
             supervisor.start_program(argv, [input.into(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
@@ -262,14 +262,8 @@ impl Output {
                 let may_run_otherwise = cpu_limit_ms().is_none();
                 self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })
             }
-            ExitReason::Exited(code) => {
-                self.send()?;
-                Ok(ExitCode::from(code))
-            }
-            ExitReason::Killed(signal) => {
-                self.send()?;
-                Ok(die_of(signal.0))
-            }
+            ExitReason::Exited(code) => self.send().map(|()| ExitCode::from(code)),
+            ExitReason::Killed(signal) => self.send().map(|()| die_of(signal.0)),
         }
     }
 

@@ -98,25 +98,18 @@ impl Process {
     }
 
     /// Takes over what a child inherits from `parent`.
-    pub fn forked_from(self, parent_pid: Pid, parent: &Self) -> Self {
-        let Self { command, scratch, has_signalfd, vdso_clock, is_go, has_go_filter, limits, has_own_view, .. } =
-            *parent;
-        let breakpoints = parent.breakpoints.forked();
-        let (virtual_cwd, parent) = (parent.virtual_cwd.clone(), Some(parent_pid));
-        Self {
-            parent,
-            command,
-            scratch,
-            has_signalfd,
-            vdso_clock,
-            is_go,
-            has_go_filter,
-            limits,
-            has_own_view,
-            virtual_cwd,
-            breakpoints,
-            ..self
-        }
+    pub fn inherit(&mut self, parent_pid: Pid, parent: &Self) {
+        self.parent = Some(parent_pid);
+        self.command = parent.command;
+        self.scratch = parent.scratch;
+        self.has_signalfd = parent.has_signalfd;
+        self.vdso_clock = parent.vdso_clock;
+        self.is_go = parent.is_go;
+        self.has_go_filter = parent.has_go_filter;
+        self.limits = parent.limits;
+        self.has_own_view = parent.has_own_view;
+        self.virtual_cwd.clone_from(&parent.virtual_cwd);
+        self.breakpoints = parent.breakpoints.forked();
     }
 
     /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.

@@ -48,12 +48,8 @@ impl Supervisor {
     }
 
     fn register(&self, file: &Descriptor, wanted: PollFlags) -> Option<Channel> {
-        file.registration.set(Some(self.poller.register(
-            file.id,
-            file.dup.as_ref()?,
-            file.registration.take(),
-            wanted,
-        )?));
+        let registration = self.poller.register(file.id, file.dup.as_ref()?, file.registration.take(), wanted)?;
+        file.registration.set(Some(registration));
         Some(Channel::File(file.id))
     }
 
@@ -110,11 +106,7 @@ impl Supervisor {
 
     /// Returns the events that the kernel has for each file; `None` where only the thread itself can tell.
     fn poll_kernel_files(&self, tid: Tid, interests: &[Interest]) -> Vec<Option<PollFlags>> {
-        let dups = || {
-            interests
-                .iter()
-                .map(|(file, _)| if has_kernel_readiness(file) { self.pollable_dup(tid, file) } else { None })
-        };
+        let dups = || interests.iter().map(|(file, _)| self.pollable_dup(tid, file));
         let mut pollfds: Vec<_> =
             dups().zip(interests).filter_map(|(dup, (_, wanted))| Some(PollFd::new(dup?, *wanted))).collect();
         let has_polled = pollfds.is_empty() || poll(&mut pollfds, ZERO_TIMEOUT).is_ok();
@@ -149,7 +141,7 @@ impl Supervisor {
     /// that contains one, the kernel would find it empty, and drop its event.
     pub fn pollable_dup<'a>(&self, tid: Tid, file: &'a Descriptor) -> Option<&'a Rc<OwnedFd>> {
         let may_contain_signalfd = matches!(file.kind, FileKind::Epoll) && self.tasks.process_of(tid).has_signalfd;
-        if may_contain_signalfd { None } else { file.dup.as_ref() }
+        if may_contain_signalfd || !has_kernel_readiness(file) { None } else { file.dup.as_ref() }
     }
 
     /// Returns the reason for waiting until one of these files, which are not ready, may have changed.
@@ -183,20 +175,18 @@ impl Supervisor {
         }
         let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{}", epoll.fd)).ok()?;
         // "tfd:        5 events:       19 data: …"
-        let members =
-            info.lines().filter(|line| marked_id(line).is_none()).filter_map(|line| line.strip_prefix("tfd:")).map(
-                |line| {
-                    let mut fields = line.split_ascii_whitespace();
-                    let file = self.descriptor(tid, Fd(fields.next()?.parse().ok()?)).ok()?;
-                    let wanted = PollFlags::from_bits_truncate(u32::from_str_radix(fields.nth(1)?, 16).ok()? as u16);
-                    match file.kind {
-                        FileKind::Signalfd => Some(Channel::Signals(self.tasks[tid].pid)),
-                        FileKind::Epoll | FileKind::Device => None,
-                        _ => self.register(&file, wanted),
-                    }
-                },
-            );
-        members.collect()
+        let mut channels = Vec::new();
+        for line in info.lines().filter(|line| marked_id(line).is_none()).filter_map(|line| line.strip_prefix("tfd:")) {
+            let mut fields = line.split_ascii_whitespace();
+            let file = self.descriptor(tid, Fd(fields.next()?.parse().ok()?)).ok()?;
+            let wanted = PollFlags::from_bits_truncate(u32::from_str_radix(fields.nth(1)?, 16).ok()? as u16);
+            channels.push(match file.kind {
+                FileKind::Signalfd => Channel::Signals(self.tasks[tid].pid),
+                FileKind::Epoll | FileKind::Device => return None,
+                _ => self.register(&file, wanted)?,
+            });
+        }
+        Some(channels)
     }
 
     /// Stops polling the epoll instances of a process that is about to create a signalfd.

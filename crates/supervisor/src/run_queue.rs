@@ -26,7 +26,7 @@ pub struct RunQueue {
     runnable: VecDeque<Tid>,
     last_ticket: Ticket,
     /// The cost of the stops since the program was last idle, or since the last busy step.
-    cost: u64,
+    pub cost: u64,
     /// How many steps in a row have ended with runnable threads.
     busy_steps: u32,
 }
@@ -59,19 +59,6 @@ impl RunQueue {
     /// Returns the thread that was queued last: after a preemption, the one that was running.
     pub fn last(&self) -> Option<Tid> {
         self.runnable.back().copied()
-    }
-
-    pub fn cost(&self) -> u64 {
-        self.cost
-    }
-
-    pub fn add_cost(&mut self, cost: u64) {
-        self.cost += cost;
-    }
-
-    /// Takes back what was counted for a retry that the program cannot have noticed.
-    pub fn restore_cost(&mut self, cost: u64) {
-        self.cost = cost;
     }
 
     /// Ends the step if it has used up its stops, and returns how much time has to pass before the
@@ -117,9 +104,9 @@ mod tests {
     }
 
     fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {
-        queue.add_cost(MAX_COST_PER_STEP - STOP_COST);
+        queue.cost += MAX_COST_PER_STEP - STOP_COST;
         assert_eq!(queue.preempt_step(), None);
-        queue.add_cost(STOP_COST);
+        queue.cost += STOP_COST;
         queue.preempt_step()
     }
 

@@ -144,8 +144,7 @@ impl Supervisor {
             return Ok(true);
         }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
-        let (syscall, ticket, poll_counts, cost) =
-            (wait.syscall, wait.ticket, self.clock.poll_counts(), self.run_queue.cost());
+        let (syscall, ticket, poll_counts, cost) = (wait.syscall, wait.ticket, self.clock.polls, self.run_queue.cost);
         let resume = match wait.stop {
             Stop::SyscallEntry => {
                 self.tasks[tid].interrupted = Some(wait);
@@ -161,8 +160,8 @@ impl Supervisor {
             self.note_progress(tid);
         } else {
             // The program cannot have noticed the attempt, and how many there are depends on the kernel.
-            self.clock.restore_poll_counts(poll_counts);
-            self.run_queue.restore_cost(cost);
+            self.clock.polls = poll_counts;
+            self.run_queue.cost = cost;
         }
         Ok(has_progressed)
     }

@@ -43,7 +43,7 @@ use crate::random::Random;
 use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
 use crate::spin::state::NodeSpin;
-use crate::state::{KernelSignals, Program, ShutdownCrash, Supervisor};
+use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
 use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
@@ -74,14 +74,7 @@ impl Supervisor {
         let virtual_pid = VirtualPid::of_main_process(node, incarnation);
         let supervisor = Self {
             options: NodeOptions::default(),
-            program: Program {
-                virtual_pid,
-                pid: None,
-                pgid: None,
-                unreported_end: None,
-                termination_request: None,
-                crash: ShutdownCrash::default(),
-            },
+            program: Program { virtual_pid, ..Program::default() },
             tasks: Tasks::new(node),
             run_queue: RunQueue::default(),
             resumes: BTreeMap::new(),

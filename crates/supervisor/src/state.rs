@@ -76,6 +76,7 @@ pub struct Supervisor {
 }
 
 /// The node's main process, as opposed to its children and to the script's commands.
+#[derive(Default)]
 pub(crate) struct Program {
     pub virtual_pid: VirtualPid,
     /// `None` if the node has no program, or after the program has exited.
@@ -114,10 +115,6 @@ impl KernelSignals {
 
     pub fn note_progress(&mut self) {
         self.is_check_due |= self.are_expected;
-    }
-
-    pub fn note_exit(&mut self) {
-        self.is_check_due = true;
     }
 }
 

@@ -22,14 +22,14 @@ use crate::wait::{Channel, Stop, Wait, WaitReason};
 impl Supervisor {
     /// Runs a thread until it blocks, exits or is preempted.
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
-        let (mut next, start) = (Some(first), self.run_queue.cost());
+        let (mut next, start) = (Some(first), self.run_queue.cost);
         log::trace!(target: SCHEDULER, "thread {} runs", self.tasks.log_id(tid));
         self.allot_clock_reads(tid);
         while let Some(resume) = next
             && !self.has_lost_power()
         {
             // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
-            let is_over = self.run_queue.cost() - start >= MAX_COST_PER_TURN;
+            let is_over = self.run_queue.cost - start >= MAX_COST_PER_TURN;
             if is_over && matches!(resume, Resume::WithRegisters(_)) {
                 self.make_runnable(tid, resume);
                 break;
@@ -37,7 +37,7 @@ impl Supervisor {
             self.refresh_vdso_clock(tid);
             resume_thread(tid, &resume, self.must_see_netpoll(tid))?;
             if self.network.is_none() {
-                self.streams.expect_output();
+                self.streams.may_have_output = true;
             }
             next = match self.await_stop(tid, &resume)? {
                 None => break,
@@ -113,7 +113,7 @@ impl Supervisor {
                 WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_EXEC) => return Ok(status),
                 // A process dies with all its threads, and the kernel reports the leader last.
                 WaitStatus::Exited(..) | WaitStatus::Signaled(..) => self.on_thread_death(status),
-                _ => self.tasks.note_early_stop(status.tid()),
+                _ => _ = self.tasks.stopped_early.insert(status.tid()),
             }
         }
     }
@@ -121,7 +121,7 @@ impl Supervisor {
     /// Counts a stop towards the limits of the turn and of the step. Those of the launcher depend on `PATH`.
     pub fn count_stop(&mut self, tid: Tid, cost: u64) {
         if self.tasks.process_of(tid).has_execed() {
-            self.run_queue.add_cost(cost);
+            self.run_queue.cost += cost;
         }
     }
 

@@ -24,19 +24,19 @@ pub struct Streams {
     /// A duplicate of the program's stdin, to poll it.
     stdin_reader: OwnedFd,
     stdin_writer: File,
-    stdin_inode: HostInode,
+    pub stdin_inode: HostInode,
     /// The input that did not fit into the pipe.
     backlog: VecDeque<u8>,
     /// The typed lines that wait until the program has read the one before. So each read returns one line, as from a
     /// terminal, and a program that polls stdin does not miss a line in its own buffer.
     lines: VecDeque<Vec<u8>>,
     has_unread_line: bool,
-    /// This saves syscalls while the pipe is known to be empty.
-    may_have_output: bool,
+    /// Set when a thread runs. This saves syscalls while the pipe is known to be empty.
+    pub may_have_output: bool,
     stdout_reader: File,
     /// What has been read from stdout in this step. The step ends when that reaches the limit.
     output: Vec<u8>,
-    max_output_bytes: usize,
+    pub max_output_bytes: usize,
     chunk: Vec<u8>,
 }
 
@@ -67,10 +67,6 @@ impl Streams {
             chunk: vec![0; CHUNK_BYTES],
         };
         Ok((streams, program_ends))
-    }
-
-    pub fn stdin_inode(&self) -> HostInode {
-        self.stdin_inode
     }
 
     pub fn is_stdin(&self, file: &Metadata) -> bool {
@@ -119,11 +115,6 @@ impl Streams {
         }
     }
 
-    /// Records that a thread runs, and so may write.
-    pub fn expect_output(&mut self) {
-        self.may_have_output = true;
-    }
-
     /// Empties the stdout pipe into the buffer. Returns how many bytes that were.
     pub fn drain_output(&mut self) -> io::Result<usize> {
         let before = self.output.len();
@@ -144,10 +135,6 @@ impl Streams {
     pub fn take_output(&mut self) -> io::Result<Vec<u8>> {
         self.drain_output()?;
         Ok(std::mem::take(&mut self.output))
-    }
-
-    pub fn set_output_limit(&mut self, max_bytes: usize) {
-        self.max_output_bytes = max_bytes;
     }
 
     pub fn is_over_output_limit(&self) -> bool {

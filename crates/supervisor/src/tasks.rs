@@ -2,7 +2,7 @@
 //!
 //! Real pids can wrap around, so every list that decides a schedule is sorted by something else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, IndexMut};
 
 use nix::unistd::getpgid;
@@ -20,6 +20,7 @@ use crate::wait::{Channel, Wait, WaitReason, Waiters};
 /// 1. The process of each thread is in the table, and lists the thread.
 /// 2. A thread leaves the table when it exits, and a process when it is reaped.
 /// 3. `waiters` indexes exactly the `waits`.
+#[derive(Default)]
 pub struct Tasks {
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Tid, Thread>,
@@ -30,22 +31,13 @@ pub struct Tasks {
     real_ids: BTreeMap<VirtualPid, Pid>,
     virtual_ids: BTreeMap<Pid, VirtualPid>,
     /// New threads whose first stop arrived before the clone event of their creator.
-    stopped_early: Vec<Tid>,
+    pub stopped_early: BTreeSet<Tid>,
     next_virtual_pid: VirtualPid,
 }
 
 impl Tasks {
     pub fn new(node: u64) -> Self {
-        Self {
-            processes: BTreeMap::new(),
-            threads: BTreeMap::new(),
-            waits: BTreeMap::new(),
-            waiters: Waiters::default(),
-            real_ids: BTreeMap::new(),
-            virtual_ids: BTreeMap::new(),
-            stopped_early: Vec::new(),
-            next_virtual_pid: VirtualPid::of_first_child(node),
-        }
+        Self { next_virtual_pid: VirtualPid::of_first_child(node), ..Self::default() }
     }
 
     pub fn allocate_virtual_pid(&mut self) -> VirtualPid {
@@ -121,16 +113,6 @@ impl Tasks {
     /// Returns the threads that wait on a channel, longest waiter first.
     pub fn blocked_on(&self, channel: &Channel) -> Vec<Tid> {
         self.waiters.on(channel).collect()
-    }
-
-    pub fn note_early_stop(&mut self, tid: Tid) {
-        self.stopped_early.push(tid);
-    }
-
-    /// Returns whether the first stop of a new thread has arrived already, and forgets it.
-    pub fn take_early_stop(&mut self, tid: Tid) -> bool {
-        let index = self.stopped_early.iter().position(|stopped| *stopped == tid);
-        index.map(|index| self.stopped_early.remove(index)).is_some()
     }
 
     /// Returns the virtual tid for the diagnostic log, which must not panic if the thread is gone.

@@ -19,7 +19,7 @@ pub struct Timers {
     armed: Vec<Timer>,
     /// The timer with the id 1 comes first.
     posix_timers: Vec<PosixTimer>,
-    timerfd_clocks: BTreeMap<EventfdId, ClockId>,
+    pub timerfd_clocks: BTreeMap<EventfdId, ClockId>,
     /// The timerfds that a jump of the date has cancelled, until they are read or set.
     cancelled: BTreeSet<EventfdId>,
     /// The periodic timers that are due because of a jump, with how much of the next interval it has skipped.
@@ -194,14 +194,6 @@ impl Timers {
 
     pub fn posix_timer(&self, id: TimerId) -> Option<PosixTimer> {
         self.posix_timers.get(usize::try_from(id.0).ok()?.checked_sub(1)?).copied()
-    }
-
-    pub fn add_timerfd(&mut self, id: EventfdId, clock: ClockId) {
-        self.timerfd_clocks.insert(id, clock);
-    }
-
-    pub fn timerfd_clock(&self, id: EventfdId) -> Option<ClockId> {
-        self.timerfd_clocks.get(&id).copied()
     }
 }
 

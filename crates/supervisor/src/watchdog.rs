@@ -34,10 +34,10 @@ pub struct Trigger {
 }
 
 /// The state that the supervisor shares with the watchdog's thread.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Watchdog(Mutex<Watched>);
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Watched {
     running: Option<(Pid, Tid)>,
     /// How often a tracee has been resumed, not counting the stops of `spin/`.
@@ -47,6 +47,7 @@ struct Watched {
     has_interrupted: bool,
     has_ended_sleep: bool,
     is_over_limit: bool,
+    long_run: Option<LongRun>,
 }
 
 /// What the watchdog's thread knows about a tracee that runs without a stop.
@@ -102,7 +103,7 @@ impl Watchdog {
     }
 
     fn monitor(&self, limit: Duration) {
-        let (mut last_resumes, mut interval, mut long_run) = (0, POLL_INTERVAL, None);
+        let (mut last_resumes, mut interval) = (0, POLL_INTERVAL);
         let cpu_limit_ms = cpu_limit_ms();
         loop {
             thread::sleep(interval);
@@ -110,8 +111,8 @@ impl Watchdog {
             let has_resumed = std::mem::replace(&mut last_resumes, watched.resumes) != watched.resumes;
             interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             match watched.running {
-                Some((pid, tid)) if !has_resumed => watched.check(pid, tid, &mut long_run, limit, cpu_limit_ms),
-                _ => long_run = None,
+                Some((pid, tid)) if !has_resumed => watched.check(pid, tid, limit, cpu_limit_ms),
+                _ => watched.long_run = None,
             }
         }
     }
@@ -119,16 +120,9 @@ impl Watchdog {
 
 impl Watched {
     /// Stops a tracee that has run since the last poll, if there is a reason.
-    fn check(
-        &mut self,
-        pid: Pid,
-        tid: Tid,
-        long_run: &mut Option<LongRun>,
-        limit: Duration,
-        cpu_limit_ms: Option<u64>,
-    ) {
+    fn check(&mut self, pid: Pid, tid: Tid, limit: Duration, cpu_limit_ms: Option<u64>) {
         let user_time = user_cpu_time(pid).unwrap_or_default();
-        let run = long_run.get_or_insert_with(|| LongRun {
+        let run = self.long_run.get_or_insert_with(|| LongRun {
             start: Instant::now(),
             first_cpu_ms: None,
             last_user_time: user_time,

@@ -82,7 +82,9 @@ pub fn vector_registers(tid: Pid) -> io::Result<Vec<u8>> {
         let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
         // SAFETY: The kernel writes at most `iov_len` bytes to `bytes`, and their number to `buffer`.
         check(unsafe { libc::ptrace(libc::PTRACE_GETREGSET, tid.as_raw(), number(set), &raw mut buffer) })?;
-        BOOKKEEPING.into_iter().for_each(|range| bytes[range].fill(0));
+        for range in BOOKKEEPING {
+            bytes[range].fill(0);
+        }
         bytes.truncate(buffer.iov_len);
         Ok(bytes)
     };

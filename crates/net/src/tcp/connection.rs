@@ -14,7 +14,7 @@ const DEFAULT_BUFFER_BYTES: u64 = 460_800;
 const LOCAL_SEND_BUFFER_BYTES: u64 = 2_626_560;
 
 /// The state of a TCP socket, with Linux's number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TcpState {
     /// Data flows in both directions.
     Established = 1,
@@ -29,6 +29,7 @@ pub enum TcpState {
     /// Both ends have closed, this one first.
     TimeWait = 6,
     /// There is no connection.
+    #[default]
     Closed = 7,
     /// The peer has closed, and this end has not.
     CloseWait = 8,
@@ -66,7 +67,7 @@ pub struct Probes {
     pub last_at: Nanoseconds,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct TcpConnection {
     pub state: TcpState,
     /// When the state, or the ownership of the socket, last changed.
@@ -110,26 +111,7 @@ impl TcpState {
 impl TcpConnection {
     /// Returns a connection that has not sent or received its SYN yet.
     pub fn new(own_base: u32, own_mss: u16, is_local: bool) -> Self {
-        Self {
-            state: TcpState::Closed,
-            since: 0,
-            is_local,
-            own_base,
-            peer_base: 0,
-            own_mss,
-            sender: Sender::new(own_mss.into()),
-            receiver: Receiver::default(),
-            acks: AckSchedule::default(),
-            peer_stamp: 0,
-            last_heard_at: 0,
-            probes: Probes::default(),
-            window_closed: None,
-            expects_more: false,
-            uncork_at: None,
-            outgoing: Vec::new(),
-            error: None,
-            has_new_mark: false,
-        }
+        Self { is_local, own_base, own_mss, sender: Sender::new(own_mss.into()), ..Self::default() }
     }
 
     pub fn enter(&mut self, state: TcpState, now: Nanoseconds) {

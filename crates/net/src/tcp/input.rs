@@ -1,9 +1,10 @@
 //! Handles a segment that arrives for a connection (RFC 9293, section 3.10.7, and RFC 5961).
 
 use rustix::io::Errno;
+use splitbrain_core::ip::Segment;
 
 use crate::options::URGENT_INLINE;
-use crate::packet::{ACK, FIN, RST, SYN, TcpSegment, URG, WINDOW_SHIFT};
+use crate::packet::{TcpSegment, WINDOW_SHIFT};
 use crate::tcp::connection::{Probes, TcpConnection, TcpContext, TcpState};
 use crate::tcp::output::{TIMESTAMPS_BYTES, stamp_of};
 use crate::tcp::recovery::Acknowledgement;
@@ -43,7 +44,7 @@ impl TcpConnection {
         }
         let (now, next) = (context.now, self.receiver.next());
         let start = offset_of(segment.sequence, self.peer_base, next);
-        if segment.has(RST) {
+        if segment.has(Segment::RST) {
             if let Some(start) = start {
                 self.on_reset(start, now);
             }
@@ -54,7 +55,7 @@ impl TcpConnection {
         }
         let acked = offset_of(segment.acknowledgement, self.own_base, self.sender.acked);
         let acked = acked.and_then(|acked| u64::try_from(acked).ok()).filter(|acked| *acked <= self.sender.next);
-        let is_plain_ack = segment.has(ACK) && !segment.has(SYN);
+        let is_plain_ack = segment.has(Segment::ACK) && !segment.has(Segment::SYN);
         let (Some(start), Some(acked), true) = (start, acked, is_plain_ack) else {
             // The answer makes a peer that has restarted send RST. Answering a mere ACK could go on forever.
             if segment.length() > 0 {
@@ -77,7 +78,7 @@ impl TcpConnection {
     }
 
     fn on_answer_to_syn(&mut self, segment: &TcpSegment, context: TcpContext<'_>) {
-        match (segment.has(ACK), segment.has(RST), segment.has(SYN)) {
+        match (segment.has(Segment::ACK), segment.has(Segment::RST), segment.has(Segment::SYN)) {
             (true, ..) if segment.acknowledgement != self.own_base => self.outgoing.extend(segment.rejection()),
             (true, true, _) => self.fail(Errno::CONNREFUSED, context.now),
             (true, false, true) => {
@@ -93,10 +94,10 @@ impl TcpConnection {
 
     /// Returns whether the rest of the segment has to be handled.
     fn complete_handshake(&mut self, segment: &TcpSegment, start: Option<i64>, context: TcpContext<'_>) -> bool {
-        match (segment.has(ACK), start) {
+        match (segment.has(Segment::ACK), start) {
             (true, Some(_)) if segment.acknowledgement == self.own_base => self.establish(segment, context.now),
             (true, _) => self.outgoing.extend(segment.rejection()),
-            (false, _) if segment.has(SYN) => self.outgoing.push(self.syn(context)),
+            (false, _) if segment.has(Segment::SYN) => self.outgoing.push(self.syn(context)),
             (false, _) => {}
         }
         self.state == TcpState::Established
@@ -134,7 +135,7 @@ impl TcpConnection {
 
     fn on_data(&mut self, segment: &TcpSegment, start: u64, context: TcpContext<'_>) {
         let now = context.now;
-        if segment.has(URG) {
+        if segment.has(Segment::URG) {
             let mark = start + u64::from(segment.urgent_pointer.saturating_sub(1));
             self.has_new_mark |= self.receiver.announce_urgent(mark, context.options.is_on(URGENT_INLINE));
         }
@@ -151,8 +152,8 @@ impl TcpConnection {
             _ => return self.acks.due = Some(now),
         }
         let is_next = start == self.receiver.next() && !self.receiver.has_gaps();
-        self.receiver.accept(start, &segment.data, segment.has(FIN));
-        let is_small = segment.data.len() as u64 <= self.sender.recovery.mss && !segment.has(FIN);
+        self.receiver.accept(start, &segment.data, segment.has(Segment::FIN));
+        let is_small = segment.data.len() as u64 <= self.sender.recovery.mss && !segment.has(Segment::FIN);
         let may_wait = is_next && is_small && self.acks.is_interactive && self.acks.due.is_none() && !self.is_local;
         (self.acks.due, self.acks.last_data_at) = (Some(if may_wait { now + ACK_DELAY } else { now }), Some(now));
         match self.state {

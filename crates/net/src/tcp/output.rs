@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
+use splitbrain_core::ip::Segment;
+
 use crate::options::{CORK, NO_DELAY};
-use crate::packet::{ACK, FIN, PSH, RST, SYN, TcpSegment, URG, WINDOW_SHIFT};
+use crate::packet::{TcpSegment, WINDOW_SHIFT};
 use crate::tcp::connection::{Probes, TcpConnection, TcpContext, TcpState};
 use crate::tcp::sender::{Batching, Sender};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, has_passed};
@@ -34,7 +36,7 @@ impl TcpConnection {
 
     pub fn syn(&self, context: TcpContext<'_>) -> TcpSegment {
         TcpSegment {
-            flags: if self.state == TcpState::SynSent { SYN } else { SYN | ACK },
+            flags: if self.state == TcpState::SynSent { Segment::SYN } else { Segment::SYN | Segment::ACK },
             sequence: self.own_base.wrapping_sub(1),
             acknowledgement: self.peer_base,
             window: self.receiver.edge.min(u16::MAX.into()) as u16,
@@ -91,7 +93,7 @@ impl TcpConnection {
             let segment = self.segment_with(&(start..written.min(start + mss)), context);
             self.outgoing.push(segment);
         }
-        let fin = TcpSegment { flags: FIN | ACK, ..self.segment_at(written, context) };
+        let fin = TcpSegment { flags: Segment::FIN | Segment::ACK, ..self.segment_at(written, context) };
         self.outgoing.push(fin);
     }
 
@@ -105,10 +107,10 @@ impl TcpConnection {
 
     fn segment_with(&mut self, range: &Range<u64>, context: TcpContext<'_>) -> TcpSegment {
         let mut segment = TcpSegment { data: self.sender.data_in(range), ..self.segment_at(range.start, context) };
-        segment.flags |= if segment.data.is_empty() { 0 } else { PSH };
-        segment.flags |= if range.end > self.sender.written { FIN } else { 0 };
+        segment.flags |= if segment.data.is_empty() { 0 } else { Segment::PSH };
+        segment.flags |= if range.end > self.sender.written { Segment::FIN } else { 0 };
         if let Ok(pointer @ 1..) = u16::try_from(self.sender.urgent_end.saturating_sub(range.start)) {
-            (segment.flags, segment.urgent_pointer) = (segment.flags | URG, pointer);
+            (segment.flags, segment.urgent_pointer) = (segment.flags | Segment::URG, pointer);
         }
         segment
     }
@@ -119,7 +121,7 @@ impl TcpConnection {
         self.acks.due = None;
         let number = |offset: u64| self.peer_base.wrapping_add(offset as u32);
         TcpSegment {
-            flags: ACK,
+            flags: Segment::ACK,
             sequence: self.own_base.wrapping_add(offset as u32),
             acknowledgement: number(self.receiver.next()),
             window: (self.receiver.offered() >> WINDOW_SHIFT).min(u16::MAX.into()) as u16,
@@ -147,7 +149,11 @@ impl TcpConnection {
         if self.sender.unsent() > 0 {
             self.flush(context);
         }
-        let reset = TcpSegment { flags: RST | ACK, sack: Vec::new(), ..self.segment_at(self.sender.next, context) };
+        let reset = TcpSegment {
+            flags: Segment::RST | Segment::ACK,
+            sack: Vec::new(),
+            ..self.segment_at(self.sender.next, context)
+        };
         self.outgoing.push(reset);
         self.enter(TcpState::Closed, context.now);
     }

@@ -52,7 +52,7 @@ pub struct Acknowledgement {
     pub echo_age: Nanoseconds,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Recovery {
     pub mss: u64,
     pub round_trip: RoundTrip,
@@ -81,25 +81,7 @@ pub struct Recovery {
 
 impl Recovery {
     pub fn new(mss: u64) -> Self {
-        Self {
-            mss,
-            round_trip: RoundTrip::default(),
-            window: INITIAL_WINDOW,
-            was_window_full: false,
-            flights: VecDeque::new(),
-            transmissions: 0,
-            retransmissions: 0,
-            newest: Newest::default(),
-            highest_delivered: 0,
-            slowest_overtaken: None,
-            may_exceed_window: false,
-            probed_end: None,
-            timeouts: 0,
-            stalled_since: None,
-            timeout_at: None,
-            probe_at: None,
-            reordering_ends_at: None,
-        }
+        Self { mss, window: INITIAL_WINDOW, ..Self::default() }
     }
 
     fn segments_in(&self, range: &Range<u64>) -> u64 {

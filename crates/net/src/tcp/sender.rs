@@ -16,7 +16,7 @@ pub enum Batching {
 }
 
 /// `acked <= next`, and `next` exceeds `written` only by the FIN.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Sender {
     /// The data from `acked` to `written`.
     buffer: VecDeque<u8>,
@@ -36,18 +36,7 @@ pub struct Sender {
 
 impl Sender {
     pub fn new(mss: u64) -> Self {
-        let (buffer, recovery) = (VecDeque::new(), Recovery::new(mss));
-        Self {
-            buffer,
-            acked: 0,
-            next: 0,
-            written: 0,
-            is_finished: false,
-            limit: 0,
-            last_small_end: 0,
-            urgent_end: 0,
-            recovery,
-        }
+        Self { recovery: Recovery::new(mss), ..Self::default() }
     }
 
     pub fn write(&mut self, data: &[u8]) {

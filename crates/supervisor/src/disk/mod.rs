@@ -51,8 +51,8 @@ pub struct Disk {
     /// The number of the last call.
     calls: u64,
     /// The calls of this step, for the master.
-    unreported_calls: Vec<DiskCall>,
-    unreported_gaps: Vec<Gap>,
+    pub unreported_calls: Vec<DiskCall>,
+    pub unreported_gaps: Vec<Gap>,
     reported_uses: BTreeSet<OutsideUse>,
     /// The syncs of a slow disk, by their ends. One that saves nothing still takes its time.
     running_syncs: VecDeque<(Nanoseconds, Option<StartedSync>)>,
@@ -161,15 +161,6 @@ impl Disk {
             call.fault = Some(CallFault::WriteBack);
         }
         self.log.record(change, label);
-    }
-
-    /// Ends a step, and returns its calls.
-    pub fn take_calls(&mut self) -> Vec<DiskCall> {
-        std::mem::take(&mut self.unreported_calls)
-    }
-
-    pub fn take_gaps(&mut self) -> Vec<Gap> {
-        std::mem::take(&mut self.unreported_gaps)
     }
 
     fn fails(&self, access: DiskAccess, file: &str) -> bool {

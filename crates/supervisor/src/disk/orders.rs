@@ -13,7 +13,7 @@ use crate::time::Nanoseconds;
 
 impl Disk {
     fn take_log(&mut self) -> UndoLog {
-        let empty = self.log.emptied();
+        let empty = UndoLog::new(self.log.model());
         self.running_syncs.clear();
         std::mem::replace(&mut self.log, empty)
     }
@@ -38,7 +38,7 @@ impl Disk {
         if let Some((usage, path)) = self.notes.outside.lose_power(self.has_lost_power, pids) {
             self.report_outside_file(usage, &path);
         }
-        Ok(self.take_gaps())
+        Ok(std::mem::take(&mut self.unreported_gaps))
     }
 }
 

@@ -60,18 +60,13 @@ impl Disk {
             self.log.finish_sync(sync);
         }
         if target != SyncTarget::Everything {
-            return Vec::from_iter(
-                (self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target),
-            );
+            let fails = self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync);
+            return if fails { vec![target] } else { Vec::new() };
         }
         // Whether the log still knows a closed file without a name depends on the host's reuse of inodes.
         let fails = |name: &str| !name.ends_with(UNNAMED) && self.fails(DiskAccess::Syncs, name);
-        self.log
-            .dirty_files()
-            .into_iter()
-            .filter(|(_, name)| fails(name))
-            .map(|(inode, _)| SyncTarget::File(inode))
-            .collect()
+        let failing = self.log.dirty_files().into_iter().filter(|(_, name)| fails(name));
+        failing.map(|(inode, _)| SyncTarget::File(inode)).collect()
     }
 
     /// Returns the end of the sync, and what it has failed to write.
@@ -128,10 +123,8 @@ impl Supervisor {
         }
         let now = self.clock.now();
         let (end, failed) = self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default();
-        for target in failed {
-            if let Some(inode) = target.file() {
-                self.tell_open_files(inode);
-            }
+        for inode in failed.into_iter().filter_map(SyncTarget::file) {
+            self.tell_open_files(inode);
         }
         end
     }

@@ -91,9 +91,9 @@ impl Supervisor {
             Execute(rewritten, on_exit) => (rewritten, on_exit),
             PassThrough if write.is_synchronous || is_mapped => {
                 // Stops end turns, and so the disk must add none to the count.
-                let cost = self.run_queue.cost();
+                let cost = self.run_queue.cost;
                 let on_exit = move |supervisor: &mut Self, _| {
-                    supervisor.run_queue.restore_cost(cost);
+                    supervisor.run_queue.cost = cost;
                     Ok(PassThrough)
                 };
                 (*syscall, Box::new(on_exit))

@@ -146,7 +146,7 @@ impl Supervisor {
         });
         let files: Vec<_> = files.collect();
         let exit = CommandExit { code, output_lengths: files.iter().map(|(_, length)| *length).collect() };
-        network.report(SupervisorEvent::CommandExited { number, exit });
+        network.events.push(SupervisorEvent::CommandExited { number, exit });
         // The stderr of an adapter has gone to the log from its start.
         network.late_output.entry(number).or_insert_with(|| LateOutput::after(files));
         network.adapters.on_exit(number, code);
@@ -171,7 +171,8 @@ impl Output {
         let console_status = supervisor.take_console_status();
         let Some(network) = &mut supervisor.network else { return };
         network.events.extend(console_status);
-        network.report_listeners();
+        let listeners = network.stack.take_changed_listeners();
+        network.events.extend(listeners.map(|addresses| SupervisorEvent::Listening { addresses }));
         self.events(network.events.drain(..));
     }
 
@@ -193,7 +194,7 @@ impl Output {
                 self.line(&recipient.to_string(), &body);
             }
         }
-        for (client, response) in network.take_responses() {
+        for (client, response) in network.requests.responses.drain(..) {
             let body = serde_json::to_string(&response).expect("a response can be written as JSON");
             self.line(&client, &body);
         }

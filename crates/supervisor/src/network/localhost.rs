@@ -38,7 +38,7 @@ impl Supervisor {
     pub fn report_port_changes(&mut self) {
         let Some(network) = &mut self.network else { return };
         for changes in network.stack.take_port_changes().chunks(MAX_CHANGES_IN_AN_EVENT) {
-            network.report(SupervisorEvent::PortsChanged(changes.to_vec()));
+            network.events.push(SupervisorEvent::PortsChanged(changes.to_vec()));
         }
     }
 }

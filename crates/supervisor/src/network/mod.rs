@@ -21,7 +21,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::{fs, io};
 
-use splitbrain_container::{NetworkConfig, answer_packet};
+use splitbrain_container::NetworkConfig;
 use splitbrain_core::addresses::{Recipients, message_type, message_type_with, node_at, recipients};
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::gateway::Access;
@@ -56,7 +56,7 @@ pub struct Network {
     requests: Requests,
     adapters: Adapters,
     /// The events that the master gets at the end of this step.
-    events: Vec<SupervisorEvent>,
+    pub events: Vec<SupervisorEvent>,
 }
 
 impl Network {
@@ -88,17 +88,6 @@ impl Network {
         })
     }
 
-    /// Queues an event for the master.
-    pub fn report(&mut self, event: SupervisorEvent) {
-        self.events.push(event);
-    }
-
-    /// Reports the addresses on which the program listens, if they have changed.
-    fn report_listeners(&mut self) {
-        let addresses = self.stack.take_changed_listeners();
-        self.events.extend(addresses.map(|addresses| SupervisorEvent::Listening { addresses }));
-    }
-
     /// Queues a packet that has arrived in a message of this type.
     fn queue_packet(&mut self, sender: &str, kind: &str, packet: Vec<u8>) -> io::Result<()> {
         let node = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
@@ -106,24 +95,6 @@ impl Network {
         let service_port = kind.split_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
         self.arrived.push((Hop { node, service_port }, packet));
         Ok(())
-    }
-
-    /// Passes the packets that have arrived to the stack, and serves the gateway.
-    fn receive_packets(&mut self) {
-        for (hop, packet) in &std::mem::take(&mut self.arrived) {
-            self.stack.receive_packet_from(*hop, packet);
-        }
-        self.exchange_requests();
-    }
-
-    /// Takes the packets of the stack. The name server answers its own at once.
-    fn collect_packets(&mut self) {
-        for packet in self.stack.take_packets() {
-            match answer_packet(&packet.bytes, &self.config.hosts) {
-                Some(answer) => self.stack.receive_packet(&answer),
-                None => self.sent.push(packet),
-            }
-        }
     }
 
     /// Returns the nodes that get a packet. Each other node gets its own copy of a broadcast or multicast.

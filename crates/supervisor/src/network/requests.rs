@@ -36,7 +36,7 @@ pub(super) struct Requests {
     /// How many commands were started.
     commands: u64,
     /// The responses that have not been sent yet, with their clients.
-    responses: Vec<(String, Response)>,
+    pub responses: Vec<(String, Response)>,
 }
 
 struct OpenRequest {
@@ -170,11 +170,6 @@ impl Network {
         let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
         let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
-    }
-
-    /// Takes the responses for clients.
-    pub(super) fn take_responses(&mut self) -> Vec<(String, Response)> {
-        std::mem::take(&mut self.requests.responses)
     }
 }
 

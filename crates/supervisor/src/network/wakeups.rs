@@ -2,6 +2,7 @@
 
 use nix::sys::signal::{Signal, kill};
 use rustix::event::PollFlags;
+use splitbrain_container::answer_packet;
 use splitbrain_net::{SocketId, Stack, Wakeup};
 
 use crate::epolls::EpollMember;
@@ -25,14 +26,23 @@ impl Supervisor {
             return false;
         }
         self.stack();
-        self.network_mut().receive_packets();
+        let network = self.network_mut();
+        for (hop, packet) in network.arrived.drain(..) {
+            network.stack.receive_packet_from(hop, &packet);
+        }
+        network.exchange_requests();
         self.pass_on_wakeups()
     }
 
     /// Lets the stack send what the program has written. Returns whether that has woken a socket.
     pub fn send_packets(&mut self) -> bool {
-        if let Some(network) = &mut self.network {
-            network.collect_packets();
+        let Some(network) = &mut self.network else { return false };
+        for packet in network.stack.take_packets() {
+            // The name server answers at once.
+            match answer_packet(&packet.bytes, &network.config.hosts) {
+                Some(answer) => network.stack.receive_packet(&answer),
+                None => network.sent.push(packet),
+            }
         }
         self.pass_on_wakeups()
     }

@@ -38,7 +38,8 @@ impl Probe<'_> {
             let lap = self.follow(&words)?;
             let memory = self.snapshot()?;
             if let Some(states) = lap {
-                let changes = self.changes([&before, &memory], states[0].general[1])?;
+                let changes = self.supervisor.visible_changes(self.tid, &before, &memory, states[0].general[1]);
+                let changes = changes.ok_or(ProbeEnd::NoCycle)?;
                 if changes.words.is_empty() {
                     return Ok(Cycle { states, memory, words, has_bookkeeping: changes.has_bookkeeping });
                 }
@@ -76,13 +77,9 @@ impl Probe<'_> {
                 continue;
             }
             let memory = self.snapshot()?;
-            let is_less = candidate == best
-                || self
-                    .changes([&cycle.memory, &memory], least.general[1])?
-                    .words
-                    .first()
-                    .is_some_and(|it| it.new < it.old);
-            if is_less {
+            let changes = || self.supervisor.visible_changes(self.tid, &cycle.memory, &memory, least.general[1]);
+            if candidate == best || changes().ok_or(ProbeEnd::NoCycle)?.words.first().is_some_and(|it| it.new < it.old)
+            {
                 (best, cycle.memory) = (candidate, memory);
             }
         }

@@ -8,13 +8,12 @@
 //! - Idle threads of CPython pass the GIL around, because each waits only 5 ms for it. That changes
 //!   nothing, so these waits are prolonged until the next activity.
 
-use nix::libc;
-
 use crate::ids::Tid;
 use crate::spin::pacing::{
     GRACE, MAX_SHORT_TIMEOUT, READS_OF_A_POLLER, pauses_of_a_poller, polling_pause, prolongation, tsc_reads_per_pause,
 };
 use crate::spin::state::Idle;
+use crate::spin::syscall_loops::IDLE_SYSCALLS;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
@@ -83,7 +82,7 @@ impl Supervisor {
     /// Notes that a thread has stopped at a syscall.
     pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
         self.tasks[tid].spin.tsc_reads = 0;
-        if ![libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday].contains(&number) {
+        if !IDLE_SYSCALLS.contains(&number) {
             (self.tasks[tid].spin.idle, self.tasks[tid].spin.lock_waits) = Default::default();
         }
     }

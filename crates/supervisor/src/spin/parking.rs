@@ -75,7 +75,7 @@ impl Supervisor {
         let last = if scope == MemoryScope::All { &spin.memory } else { &spin.hot_memory };
         let is_awaited = self.tasks.waiters.on(&Channel::Memory).next().is_some();
         let has_changed =
-            is_awaited && self.visible_changes(tid, [last, &cycle.memory], stack).is_none_or(|it| !it.words.is_empty());
+            is_awaited && self.visible_changes(tid, last, &cycle.memory, stack).is_none_or(|it| !it.words.is_empty());
         let spin = &mut self.tasks.process_of_mut(tid).spin;
         if scope == MemoryScope::HotPages {
             spin.hot_memory = cycle.memory;

@@ -72,8 +72,8 @@ pub struct VisibleChanges {
 
 /// A stopped thread that is being followed.
 pub struct Probe<'a> {
-    supervisor: &'a mut Supervisor,
-    tid: Tid,
+    pub supervisor: &'a mut Supervisor,
+    pub tid: Tid,
     scope: MemoryScope,
     /// The addresses at which it stops.
     breakpoints: Vec<Address>,
@@ -85,7 +85,7 @@ pub struct Probe<'a> {
 }
 
 impl<'a> Probe<'a> {
-    /// Follows a thread that has been interrupted. [`Probe::finish`] has to come last.
+    /// Follows a thread that has been interrupted. The caller has to remove the breakpoints in the end.
     pub fn new(supervisor: &'a mut Supervisor, tid: Tid) -> Self {
         Self {
             supervisor,
@@ -108,11 +108,6 @@ impl<'a> Probe<'a> {
             hits_left: site.hits_left,
             ..Self::new(supervisor, tid)
         }
-    }
-
-    /// Removes the breakpoints of the probe.
-    pub fn finish(mut self) {
-        self.set_breakpoints(&[]);
     }
 
     /// Replaces the breakpoints of the probe by at most two others.
@@ -194,11 +189,6 @@ impl<'a> Probe<'a> {
             MemoryScope::HotPages => Ok(self.supervisor.snapshot_hot_pages(self.tid)),
         }
     }
-
-    /// Compares two snapshots that were taken with this stack pointer. Fails if too much differs.
-    pub fn changes(&self, [old, new]: [&MemorySnapshot; 2], stack: Address) -> Result<VisibleChanges, ProbeEnd> {
-        self.supervisor.visible_changes(self.tid, [old, new], stack).ok_or(ProbeEnd::NoCycle)
-    }
 }
 
 impl Supervisor {
@@ -211,7 +201,8 @@ impl Supervisor {
     pub(super) fn visible_changes(
         &self,
         tid: Tid,
-        [old, new]: [&MemorySnapshot; 2],
+        old: &MemorySnapshot,
+        new: &MemorySnapshot,
         stack: Address,
     ) -> Option<VisibleChanges> {
         let dead_stack = stack.saturating_sub(RED_ZONE + DEAD_STACK_BYTES)..stack.saturating_sub(RED_ZONE);

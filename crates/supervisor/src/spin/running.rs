@@ -158,7 +158,7 @@ impl Supervisor {
         let (pid, start) = (self.tasks[tid].pid, thread_cpu_time());
         let mut probe = Probe::new(self, tid);
         let proof = probe.prove(max_hits);
-        probe.finish();
+        probe.set_breakpoints(&[]);
         match proof {
             Ok(cycle) => self.park(tid, cycle, MemoryScope::All).map(|()| Sequel::EndTurn),
             Err(end) => {

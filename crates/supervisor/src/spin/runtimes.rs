@@ -32,9 +32,9 @@ fn option_for(path: &[u8]) -> Option<&'static str> {
 impl Supervisor {
     /// Returns an `execve` of the program at `path` with the option as its first argument, if that needs one.
     pub fn with_runtime_option(&self, tid: Tid, syscall: &Registers, path: &[u8]) -> Option<Registers> {
-        self.network
-            .as_ref()
-            .filter(|network| network.config.is_on_localhost() && syscall.number() == libc::SYS_execve)?;
+        if !self.is_on_localhost() || syscall.number() != libc::SYS_execve {
+            return None;
+        }
         let (option, memory) = (option_for(path)?, self.memory(tid));
         let pointers = memory.read_prefix(syscall.args()[1], MAX_ARGUMENTS * POINTER_BYTES);
         let mut argv: Vec<_> = pointers.chunks_exact(POINTER_BYTES).map(Address::decode).collect();

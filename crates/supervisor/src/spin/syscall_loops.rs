@@ -22,7 +22,7 @@ const SHORT_PAUSES: u64 = 192;
 /// The paths of so many lookups in a row are not compared, which costs a read of the program's memory.
 const FREE_LOOKUPS: u64 = 100;
 /// These may be part of any loop. `idling.rs` paces the loops that only read the clock.
-const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
+pub const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 /// These read files, unless the supervisor itself answers them.
 const FILE_WORK: [i64; 4] = [libc::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
 
@@ -121,11 +121,8 @@ impl Supervisor {
 
     /// Ends the long pauses after the turn of a thread, unless that only spins too.
     pub fn wake_syscall_loops_after(&mut self, tid: Tid) {
-        if self
-            .tasks
-            .thread(tid)
-            .is_none_or(|thread| !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none())
-        {
+        let thread = self.tasks.thread(tid);
+        if thread.is_none_or(|thread| !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none()) {
             self.wake_syscall_loops();
         }
     }

@@ -156,7 +156,7 @@ fn chosen_sites(policy: &StallPolicy, file: &CodeFile, mapping: &Mapping) -> Vec
     let names: BTreeSet<_> =
         scripted.iter().map(|place| place.rsplit_once("+0x").map_or(*place, |(name, _)| name)).collect();
     let (code_bytes, mut sites) = (file.code_bytes(), Vec::new());
-    for function in file.functions() {
+    for function in &file.functions {
         let density = if file.is_runtime(function) {
             SiteDensity::None
         } else {

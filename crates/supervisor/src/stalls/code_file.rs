@@ -52,7 +52,7 @@ pub struct CodeFile {
     /// The addresses of each segment that the file has bytes for, and the offset of these.
     segments: Vec<(Range<u64>, u64)>,
     /// Sorted by address.
-    functions: Vec<ElfFunction>,
+    pub functions: Vec<ElfFunction>,
     /// The symbols whose addresses the loader stores in the global offset table.
     imports: BTreeMap<u64, String>,
     /// The addresses of `.eh_frame_hdr` and `.eh_frame`.
@@ -92,10 +92,6 @@ impl CodeFile {
 
     pub fn is_go_at(&self, address: u64) -> bool {
         self.go_code.contains(&address)
-    }
-
-    pub fn functions(&self) -> &[ElfFunction] {
-        &self.functions
     }
 
     pub fn code_bytes(&self) -> u64 {

@@ -44,7 +44,7 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         // Another thread has closed the fd meanwhile. The data of the next file with that number is not for this one.
         return Err(Errno::BADF);
     }
-    if supervisor.network.is_some() && file.inode == supervisor.streams.stdin_inode() {
+    if supervisor.network.is_some() && file.inode == supervisor.streams.stdin_inode {
         supervisor.line_reader = (!supervisor.streams.is_stdin_empty()).then_some(tid);
     }
     match &file.kind {

@@ -102,13 +102,9 @@ pub fn timer_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
     let old = match supervisor.cpu_clock(tid, clock)? {
         Some(clock) => {
             let used = absolute.map_or(0, |_| supervisor.cpu_time(clock));
-            let value =
-                Some(new.it_value.to_nanoseconds()).filter(|value| *value > 0).map(|it| it.saturating_sub(used).max(1));
-            supervisor.set_cpu_timer(
-                target,
-                clock,
-                Setting { value: value.unwrap_or(0), interval: new.it_interval.to_nanoseconds() },
-            )
+            let value = new.it_value.to_nanoseconds();
+            let value = if value == 0 { 0 } else { value.saturating_sub(used).max(1) };
+            supervisor.set_cpu_timer(target, clock, Setting { value, interval: new.it_interval.to_nanoseconds() })
         }
         None => supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_clock_jump, None),
     };
@@ -136,7 +132,7 @@ pub fn timerfd_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
     }
     on_success(syscall.replaced_by(libc::SYS_eventfd2, [0, flags, 0, 0, 0, 0]), move |supervisor, fd| {
         if let Some(id) = eventfd_id(tid.as_pid(), Fd(fd as i32)) {
-            supervisor.timers.add_timerfd(id, ClockId::from_arg(clock));
+            supervisor.timers.timerfd_clocks.insert(id, ClockId::from_arg(clock));
         }
         Ok(fd)
     })
@@ -149,7 +145,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let Some(eventfd) = supervisor.descriptor(tid, syscall.fd())?.dup.clone() else {
         return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
     };
-    let absolute = if flags & libc::TFD_TIMER_ABSTIME as u64 != 0 { supervisor.timers.timerfd_clock(id) } else { None };
+    let absolute = (flags & libc::TFD_TIMER_ABSTIME as u64 != 0).then_some(supervisor.timers.timerfd_clocks[&id]);
     let on_clock_jump = match absolute.is_some_and(ClockId::is_realtime) {
         true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => OnClockJump::Cancel,
         true => OnClockJump::KeepDate,
@@ -213,24 +209,18 @@ impl Supervisor {
     ) -> Setting {
         let now = self.clock.now();
         let old = self.timers.setting(target, now);
-        match new {
-            Setting { value: 0, .. } => self.timers.disarm(target),
-            Setting { value, interval } => {
-                self.timers.arm(Timer {
-                    target,
-                    deadline: now.saturating_add(value),
-                    interval,
-                    on_clock_jump,
-                    eventfd,
-                });
-            }
+        if new.value == 0 {
+            self.timers.disarm(target);
+        } else {
+            let deadline = now.saturating_add(new.value);
+            self.timers.arm(Timer { target, deadline, interval: new.interval, on_clock_jump, eventfd });
         }
         old
     }
 
     fn timerfd(&self, tid: Tid, fd: Fd) -> Result<EventfdId, Errno> {
         let id = *self.descriptor(tid, fd)?.eventfd_id.get_or_init(|| eventfd_id(tid.as_pid(), fd));
-        id.filter(|id| self.timers.timerfd_clock(*id).is_some()).ok_or(Errno::INVAL)
+        id.filter(|id| self.timers.timerfd_clocks.contains_key(id)).ok_or(Errno::INVAL)
     }
 
     fn timer_setting(&self, target: Target) -> Setting {
@@ -282,14 +272,11 @@ impl Supervisor {
             expired.push_back((id, signal));
         }
         self.announce_expired_timers(pid);
-        match self.timers.posix_timer(id).and_then(|timer| timer.thread) {
-            Some(tid) => self.interrupt(tid),
-            // If all threads block the signal, one has to run all the same, to make it pending.
-            None => {
-                if let Some(tid) = self.recipient_thread(pid, signal).or(self.tasks[pid].threads.first().copied()) {
-                    self.interrupt(tid);
-                }
-            }
+        let thread = self.timers.posix_timer(id).and_then(|timer| timer.thread);
+        let thread = thread.or_else(|| self.recipient_thread(pid, signal));
+        // If all threads block the signal, one has to run all the same, to make it pending.
+        if let Some(tid) = thread.or(self.tasks[pid].threads.first().copied()) {
+            self.interrupt(tid);
         }
     }
 
