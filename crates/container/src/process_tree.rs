@@ -16,7 +16,7 @@ use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid, waitpid};
 use nix::unistd::{Pid, getppid};
-use rustix::process::WaitOptions;
+use rustix::process::{WaitId, WaitIdOptions, WaitOptions};
 use splitbrain_core::base::SystemError;
 
 /// The largest number of scans for children. Each scan finds processes whose parents were killed after the scan before.
@@ -139,17 +139,14 @@ fn listed_children() -> io::Result<BTreeSet<i32>> {
     Ok(children)
 }
 
-/// Finds the children among all processes of the machine, which takes milliseconds.
+/// Finds the children among all processes of the machine.
 fn scanned_children() -> impl Iterator<Item = i32> {
-    let own = std::process::id().to_string();
     // Errors are skipped: a process may end during the scan, and without /proc there is nothing to scan.
-    let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
-    folders.filter_map(move |folder| {
-        let process = folder.file_name().to_str()?.parse().ok()?;
-        let stat = fs::read_to_string(folder.path().join("stat")).ok()?;
-        // The second field is the program's name in parentheses, and may itself contain spaces and parentheses. The
-        // state and the parent follow.
-        let parent = stat.rsplit_once(')')?.1.split_whitespace().nth(1)?;
-        (parent == own).then_some(process)
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| {
+        let pid = rustix::process::Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
+        // This succeeds only for a child, and costs much less than reading the parent from /proc.
+        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        rustix::process::waitid(WaitId::Pid(pid), peek).is_ok().then_some(pid.as_raw_pid())
     })
 }

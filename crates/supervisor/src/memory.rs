@@ -5,6 +5,7 @@
 //! [`AddressSpace`] is for the supervisor's own purposes. Like a debugger it ignores protections.
 
 use std::cell::Cell;
+use std::ffi::CStr;
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::unix::fs::FileExt as _;
@@ -90,7 +91,7 @@ impl UserMemory<'_> {
     /// Reads a C string, without its NUL. One of `max_length` bytes or more is cut off there.
     pub fn read_string(self, address: Address, max_length: usize) -> Result<Vec<u8>, Errno> {
         let mut bytes = self.read_prefix(address, max_length);
-        match bytes.iter().position(|byte| *byte == 0) {
+        match CStr::from_bytes_until_nul(&bytes).ok().map(CStr::count_bytes) {
             Some(length) => bytes.truncate(length),
             None if bytes.len() < max_length => return Err(Errno::FAULT),
             None => {}

@@ -13,7 +13,11 @@ impl Random {
     }
 
     pub fn bytes(&mut self, length: usize) -> Vec<u8> {
-        let bytes = (0..length.div_ceil(4)).flat_map(|_| (self.rng.below(1 << 32) as u32).to_le_bytes());
-        bytes.take(length).collect()
+        let mut bytes = Vec::with_capacity(length.next_multiple_of(4));
+        while bytes.len() < length {
+            bytes.extend_from_slice(&(self.rng.below(1 << 32) as u32).to_le_bytes());
+        }
+        bytes.truncate(length);
+        bytes
     }
 }

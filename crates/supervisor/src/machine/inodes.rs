@@ -100,12 +100,12 @@ impl Inodes {
             return number;
         }
         let name = name();
-        self.record(key).needs_real_date =
-            name.rsplit_once('.').is_some_and(|(_, extension)| EXTENSIONS_WITH_REAL_DATE.contains(&extension));
         let first = number_of_name(&name);
         let namesakes = self.namesakes.entry(first).and_modify(|count| *count += 1).or_default();
         let number = first + *namesakes;
-        *self.record(key).number.insert(number)
+        let record = self.record(key);
+        record.needs_real_date = name.rsplit_once('.').is_some_and(|(_, end)| EXTENSIONS_WITH_REAL_DATE.contains(&end));
+        *record.number.insert(number)
     }
 
     pub fn known_number(&mut self, key: HostInode) -> Option<u64> {

@@ -4,7 +4,7 @@
 //! and `/etc` only some files are. Paths are resolved as text, so a symlink that the user has made into
 //! one of these directories reaches the host's file.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
 use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -21,8 +21,6 @@ use crate::machine::virtual_files::{Content, VirtualEntry, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
-/// A path that has none of these components, and does not start in a virtual directory, is the host's.
-const SPECIAL_DIRECTORIES: [&[u8]; 4] = [b"proc", b"sys", b"dev", b"etc"];
 /// Most paths are shorter, and reading `PATH_MAX` bytes is slower.
 const SHORT_PATH_BYTES: usize = 256;
 const MAX_LINKS: usize = 8;
@@ -88,7 +86,7 @@ impl HostPath {
 
     /// Returns the last component of the file's path.
     pub fn file_name(&self) -> String {
-        let given = Path::new(std::ffi::OsStr::from_bytes(&self.given)).file_name().map(OsString::from);
+        let given = Path::new(OsStr::from_bytes(&self.given)).file_name().map(OsString::from);
         let real = || Some(fs::canonicalize(&self.for_supervisor).ok()?.file_name()?.to_owned());
         given.or_else(real).unwrap_or_default().to_string_lossy().into_owned()
     }
@@ -121,17 +119,17 @@ impl Supervisor {
         given: Vec<u8>,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
-        let base = HostPath::of_fd(tid, dirfd);
+        let base = || HostPath::of_fd(tid, dirfd);
         if given.is_empty() {
-            return Ok(PathTarget::Host(base));
+            return Ok(PathTarget::Host(base()));
         }
         let is_absolute = given.starts_with(b"/");
         let virtual_base = if is_absolute { None } else { self.virtual_directory(tid, dirfd) };
-        let is_special = given.split(|byte| *byte == b'/').any(|part| SPECIAL_DIRECTORIES.contains(&part));
+        let has_special = Path::new(OsStr::from_bytes(&given)).iter().any(|part| is_special(part.as_bytes()));
         let start = match virtual_base.clone() {
-            None if !is_special => None,
+            None if !has_special => None,
             None if is_absolute => Some(String::new()),
-            None => fs::read_link(&base.for_supervisor).ok().and_then(|path| path.into_os_string().into_string().ok()),
+            None => fs::read_link(base().for_supervisor).ok().and_then(|path| path.into_os_string().into_string().ok()),
             start => start,
         };
         if let (Some(start), Ok(text)) = (start, str::from_utf8(&given)) {
@@ -153,7 +151,7 @@ impl Supervisor {
         let prefix = match is_absolute {
             true if self.tasks.process_of(tid).has_own_view => format!("/proc/{tid}/root").into_bytes(),
             true => Vec::new(),
-            false => [base.for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
+            false => [base().for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
         };
         let for_supervisor = OsString::from_vec([&prefix[..], &given].concat()).into();
         Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated: false, last_link }))
@@ -244,7 +242,7 @@ impl Supervisor {
         if let Some(substitute) = self.substitutes.find(&file) {
             return matches!(substitute.file.content, Content::Directory(_)).then(|| substitute.file.path.clone());
         }
-        let is_special = file.is_dir() && rest.iter().any(|name| SPECIAL_DIRECTORIES.contains(&name.as_bytes()));
+        let is_special = file.is_dir() && rest.iter().any(|name| is_special(name.as_bytes()));
         is_special.then(|| fs::read_link(link))?.ok()?.into_os_string().into_string().ok()
     }
 
@@ -263,4 +261,9 @@ impl Supervisor {
             _ => Ok(None),
         }
     }
+}
+
+/// A path that has no such component, and does not start in a virtual directory, is the host's.
+fn is_special(component: &[u8]) -> bool {
+    matches!(component, b"proc" | b"sys" | b"dev" | b"etc")
 }

@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use splitbrain_container::{PROJECT_FOLDER, leads_to_machine};
 use splitbrain_disk::HostInode;
 
+use crate::abi::Plain as _;
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
@@ -38,8 +39,12 @@ impl DirectoryEntry {
     fn encode(&self, next: u64) -> Vec<u8> {
         let length = (NAME_OFFSET + self.name.len() + 1).next_multiple_of(size_of::<u64>());
         let kind = ((self.mode & libc::S_IFMT) >> 12) as u8;
-        let header = [&self.number.to_le_bytes()[..], &next.to_le_bytes(), &(length as u16).to_le_bytes(), &[kind]];
-        let mut bytes = [&header.concat(), &self.name[..]].concat();
+        let mut bytes = Vec::with_capacity(length);
+        self.number.encode(&mut bytes);
+        next.encode(&mut bytes);
+        (length as u16).encode(&mut bytes);
+        bytes.push(kind);
+        bytes.extend_from_slice(&self.name);
         bytes.resize(length, 0);
         bytes
     }
