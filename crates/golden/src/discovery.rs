@@ -10,9 +10,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_core::base::{Shard, SystemError, ToolError};
 use splitbrain_protocols::Protocol;
-use splitbrain_record::BadLimit;
 
 use crate::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::folder::entries;
@@ -34,31 +33,6 @@ pub struct ScriptSelection {
     pub shard: Option<Shard>,
 }
 
-/// The reason why nothing was run.
-#[derive(Debug, thiserror::Error)]
-pub enum DiscoveryError {
-    /// The selected scripts do not exist, or two scripts would share their golden files.
-    #[error("{0}")]
-    Selection(String),
-    /// A limit for the records of failed runs is no number.
-    #[error(transparent)]
-    BadLimit(#[from] BadLimit),
-    /// A system call failed.
-    #[error(transparent)]
-    Environment(#[from] SystemError),
-}
-
-impl DiscoveryError {
-    /// Returns the verdict that decides the exit code.
-    #[must_use]
-    pub fn verdict(&self) -> Verdict {
-        match self {
-            Self::Selection(_) | Self::BadLimit(_) => Verdict::Mistake,
-            Self::Environment(_) => Verdict::Environment,
-        }
-    }
-}
-
 /// The selected scripts.
 #[derive(Clone, Debug)]
 pub(super) struct FoundScripts {
@@ -77,7 +51,7 @@ pub(super) struct FoundScripts {
 /// # Errors
 /// A path is absent, outside the directory of scripts, or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
-pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, DiscoveryError> {
+pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
     let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
     let named = paths.iter().map(|path| relative_path(path, scripts)).collect::<Result<Vec<_>, _>>()?;
     let found = all_scripts(scripts, snapshots)?;
@@ -87,7 +61,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
         let path = path.display();
         let rule = "script names must end in .txt, .yaml or .yml, and hidden files are skipped";
         let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
-        DiscoveryError::Selection(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
+        ToolError::usage(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
     };
     if all.is_empty() {
         return Err(no_script(scripts));
@@ -108,16 +82,13 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     let selected: Vec<_> = all.iter().zip(&script_cases).filter(is_selected).map(|(_, cases)| cases).collect();
     if selected.is_empty() {
         let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
-        return Err(DiscoveryError::Selection(format!("no script has {} in its path", filters.join(" or "))));
+        return Err(ToolError::usage(format!("no script has {} in its path", filters.join(" or "))));
     }
     // Scripts that are not selected matter here too: accepting a selected one would replace their golden files.
     refuse_shared_goldens(&selected, &script_cases)?;
     let mut cases: Vec<_> = selected.iter().flat_map(|script| script.cases(*protocol)).collect();
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
-        return Err(DiscoveryError::Selection(format!(
-            "none of the selected scripts lists the protocol `{}`",
-            protocol.name
-        )));
+        return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
@@ -157,9 +128,9 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
 
 /// Returns a path relative to the directory of scripts. Links are resolved only if the path as typed is not below that
 /// directory.
-fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError> {
+fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, ToolError> {
     if fs::symlink_metadata(path).is_err() {
-        return Err(DiscoveryError::Selection(format!(
+        return Err(ToolError::usage(format!(
             "{}: no such file or directory; expected a script or directory under {}, or use --filter to select by name",
             path.display(),
             scripts.display()
@@ -171,7 +142,7 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError>
         path.strip_prefix(scripts).map(Path::to_owned).ok()
     };
     let elsewhere = || {
-        DiscoveryError::Selection(format!(
+        ToolError::usage(format!(
             "{} is outside the scripts directory ({}); run from the directory that contains it, or use \
              --scripts and --snapshots",
             path.display(),
@@ -191,13 +162,13 @@ fn absolute(path: &Path) -> PathBuf {
 }
 
 /// Fails if a selected script and another script would have their golden files in the same directory.
-fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Result<(), DiscoveryError> {
+fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Result<(), ToolError> {
     let selected: BTreeSet<_> = selected.iter().map(|script| &script.base.script).collect();
     let is_selected = |one: &Case, other: &Case| selected.contains(&one.script) || selected.contains(&other.script);
     let mut by_golden: BTreeMap<&Path, &Case> = BTreeMap::new();
     for ScriptCases { base, .. } in all {
         if let Some(other) = by_golden.insert(&base.golden, base).filter(|other| is_selected(base, other)) {
-            return Err(DiscoveryError::Selection(format!(
+            return Err(ToolError::usage(format!(
                 "{} and {} differ only in their extension, so they would share the golden directory {}; rename \
                  one of them",
                 other.script.display(),
@@ -213,7 +184,7 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
     for case in &cases {
         let other = without_protocol.get(case.golden.as_path()).filter(|other| is_selected(case, other));
         if let (Some(protocol), Some(other)) = (case.protocol, other) {
-            return Err(DiscoveryError::Selection(format!(
+            return Err(ToolError::usage(format!(
                 "{} lists several protocols, and its {} case would share the golden directory {} with {}; rename \
                  one of them",
                 case.script.display(),
@@ -227,9 +198,9 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
 }
 
 /// Returns all scripts below a directory as relative paths in byte order. The directory of golden files is left out.
-fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, DiscoveryError> {
+fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
     if !folder.exists() {
-        return Err(DiscoveryError::Selection(format!(
+        return Err(ToolError::usage(format!(
             "{}: no such directory; set the scripts directory with --scripts",
             folder.display()
         )));
@@ -248,7 +219,7 @@ fn collect_scripts(
     folder: &Path,
     excluded: &mut Vec<PathBuf>,
     scripts: &mut Vec<PathBuf>,
-) -> Result<(), DiscoveryError> {
+) -> Result<(), ToolError> {
     let path = root.join(folder);
     let read = |what: io::Result<PathBuf>| {
         what.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
@@ -278,7 +249,7 @@ fn collect_scripts(
                 }
             };
             let path = entry.display().to_string();
-            return Err(DiscoveryError::Selection(format!("{}: this path {flaw}; rename it", path.escape_debug())));
+            return Err(ToolError::usage(format!("{}: this path {flaw}; rename it", path.escape_debug())));
         }
     }
     excluded.pop();

@@ -44,7 +44,7 @@ mod wall_time;
 
 pub use case::{TRANSCRIPT, is_script};
 pub use case_runner::{SCRIPTS, SNAPSHOTS};
-pub use discovery::{DiscoveryError, ScriptSelection};
+pub use discovery::ScriptSelection;
 pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
 pub use header::GoldenKind;
@@ -52,8 +52,7 @@ pub use message_count::SentTypes;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
 pub use report::{
-    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
-    WorkflowReporter,
+    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
 pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
 pub use suite::{Suite, test};

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_host::children::{ChildProcesses, ShutdownStage};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
@@ -19,7 +19,7 @@ use splitbrain_sim::cluster::Interruption;
 
 use crate::case::Case;
 use crate::case_runner::{CaseRunner, Progress};
-use crate::discovery::{DiscoveryError, ScriptSelection, discover};
+use crate::discovery::{ScriptSelection, discover};
 use crate::earlier_rules::EarlierRules;
 use crate::folder::unreferenced;
 use crate::header::GoldenKind;
@@ -99,7 +99,7 @@ impl Summary {
 ///
 /// # Errors
 /// Nothing was run, or a report cannot be written.
-pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters) -> Result<Verdict, DiscoveryError> {
+pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters) -> Result<Verdict, ToolError> {
     let found = discover(&suite.selection)?;
     let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
     let temporary = temporary.map_err(SystemError::while_trying(|| {

@@ -9,12 +9,10 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::base::{NodeName, SystemError, ToolError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::SAVED_FILES;
-
-use super::kept::BadLimit;
 
 /// The name of the script, as it was read or typed.
 pub(super) const SCRIPT: &str = "script.txt";
@@ -55,52 +53,8 @@ pub enum RecordDestination {
     Replaced(PathBuf),
 }
 
-/// Why a record, and with it the run, cannot start.
-#[derive(Debug, thiserror::Error)]
-pub enum RecordError {
-    /// The directory that the user has named is not empty.
-    #[error(
-        "the --out directory `{}` is not empty (it contains `{entry}`); choose a new or empty directory, or use \
-         --force to overwrite the files of an earlier run",
-        path.display()
-    )]
-    NotEmpty {
-        /// The directory.
-        path: PathBuf,
-        /// The first of its entries.
-        entry: String,
-    },
-    /// The path that the user has named is not a directory.
-    #[error(
-        "the --out path `{}` is not a directory; choose an empty directory, or one that does not exist yet",
-        path.display()
-    )]
-    NotAFolder {
-        /// The path.
-        path: PathBuf,
-    },
-    /// The directory contains files of the user with the names of those of a record.
-    #[error(
-        "`{entry}` in the --out directory `{}` was not saved by an earlier run, so --force will not replace it; \
-         choose another directory, or move the file",
-        path.display()
-    )]
-    NotARecord {
-        /// The directory.
-        path: PathBuf,
-        /// The file that would be replaced.
-        entry: String,
-    },
-    /// A limit for the records of failed runs is no number.
-    #[error(transparent)]
-    BadLimit(#[from] BadLimit),
-    /// The file system failed.
-    #[error(transparent)]
-    Environment(#[from] SystemError),
-}
-
 /// Prepares the directory of a record. A temporary one is removed when the second value is dropped.
-pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), RecordError> {
+pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), ToolError> {
     let path = match place {
         RecordDestination::Temporary { .. } => {
             let temporary = make_temporary()?;
@@ -136,19 +90,26 @@ pub(super) fn make(path: &Path) -> Result<(), SystemError> {
 }
 
 /// Creates the directory if it is absent, and fails if the path is something else.
-fn expect_folder(path: &Path) -> Result<(), RecordError> {
+fn expect_folder(path: &Path) -> Result<(), ToolError> {
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => Ok(()),
-        Ok(_) => Err(RecordError::NotAFolder { path: path.to_owned() }),
+        Ok(_) => Err(ToolError::usage(format!(
+            "the --out path `{}` is not a directory; choose an empty directory, or one that does not exist yet",
+            path.display()
+        ))),
         // If `metadata` failed for another reason, creating the directory fails too, with a better message.
         Err(_) => Ok(make(path)?),
     }
 }
 
 /// Fails if a directory is not empty.
-fn expect_empty(path: &Path) -> Result<(), RecordError> {
+fn expect_empty(path: &Path) -> Result<(), ToolError> {
     match entries(path)?.into_iter().next() {
-        Some(entry) => Err(RecordError::NotEmpty { path: path.to_owned(), entry }),
+        Some(entry) => Err(ToolError::usage(format!(
+            "the --out directory `{}` is not empty (it contains `{entry}`); choose a new or empty directory, or use \
+             --force to overwrite the files of an earlier run",
+            path.display()
+        ))),
         None => Ok(()),
     }
 }
@@ -168,8 +129,14 @@ pub(super) const FILES: [&str; 5] = [SCRIPT, STDOUT, TRANSCRIPT, TRACE, HISTORY]
 const MARK: &str = "{\"format\":\"splitbrain ";
 
 /// Fails if a file would be replaced that does not belong to a record.
-fn expect_record(path: &Path) -> Result<(), RecordError> {
-    let foreign = |name: &str| Err(RecordError::NotARecord { path: path.to_owned(), entry: name.to_owned() });
+fn expect_record(path: &Path) -> Result<(), ToolError> {
+    let foreign = |name: &str| {
+        Err(ToolError::usage(format!(
+            "`{name}` in the --out directory `{}` was not saved by an earlier run, so --force will not replace it; \
+             choose another directory, or move the file",
+            path.display()
+        )))
+    };
     let there: Vec<_> = FILES.into_iter().filter(|name| fs::symlink_metadata(path.join(name)).is_ok()).collect();
     // A record contains plain files only. Anything else with these names belongs to the user.
     if let Some(link_or_folder) = there.iter().find(|name| !is_file(&path.join(name))) {

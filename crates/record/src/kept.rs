@@ -13,7 +13,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimensat};
-use splitbrain_core::base::{SystemError, whole_number};
+use splitbrain_core::base::{SystemError, ToolError, whole_number};
 use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
 
 use super::folder::{NODE_FOLDERS, NODE_LOG, node_folders};
@@ -28,15 +28,6 @@ const MEGABYTE: u64 = 1_000_000;
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 /// How much is left of the log of a node in a record that is too large, in bytes.
 const LOG_END: u64 = 1024 * 1024;
-
-/// The error of a limit in the environment that is no number.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid value `{value}` for the environment variable {variable}: {why}")]
-pub struct BadLimit {
-    variable: &'static str,
-    value: String,
-    why: String,
-}
 
 /// The directory of all kept records.
 #[derive(Clone, Debug)]
@@ -62,7 +53,7 @@ impl KeptRecords {
     ///
     /// # Errors
     /// A limit in the environment is no whole number.
-    pub fn of_user() -> Result<Option<Self>, BadLimit> {
+    pub fn of_user() -> Result<Option<Self>, ToolError> {
         let value_of = |variable| std::env::var_os(variable).map(|value| value.to_string_lossy().into_owned());
         Self::below(&std::env::temp_dir(), value_of)
     }
@@ -70,12 +61,12 @@ impl KeptRecords {
     pub(super) fn below(
         temporary: &Path,
         value_of: impl Fn(&'static str) -> Option<String>,
-    ) -> Result<Option<Self>, BadLimit> {
-        let number = |variable, usual| match value_of(variable).filter(|value| !value.is_empty()) {
+    ) -> Result<Option<Self>, ToolError> {
+        let number = |variable: &'static str, usual| match value_of(variable).filter(|value| !value.is_empty()) {
             None => Ok(usual),
-            Some(value) => {
-                whole_number::<u64>(0..=GREATEST_LIMIT)(&value).map_err(|why| BadLimit { variable, value, why })
-            }
+            Some(value) => whole_number::<u64>(0..=GREATEST_LIMIT)(&value).map_err(|why| {
+                ToolError::usage(format!("invalid value `{value}` for the environment variable {variable}: {why}"))
+            }),
         };
         let most_bytes = number(MEGABYTES_VARIABLE, KEPT_MEGABYTES)? * MEGABYTE;
         let age_seconds = number(DAYS_VARIABLE, KEPT_DAYS)?.cast_signed() * DAY_SECONDS;

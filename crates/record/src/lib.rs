@@ -22,14 +22,12 @@ use std::path::{Path, PathBuf};
 
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
-pub use folder::{
-    HISTORY, RecordDestination, RecordError, TRACE, command_outputs, node_log, node_logs, saved_files, server_logs,
-};
-pub use kept::{BadLimit, KeptRecords};
+pub use folder::{HISTORY, RecordDestination, TRACE, command_outputs, node_log, node_logs, saved_files, server_logs};
+pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
 use splitbrain_checker::history::History;
-use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceLines};
 use splitbrain_host::fixed_modes;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -70,7 +68,7 @@ impl RunRecord {
     ///
     /// # Errors
     /// The directory that the user has named cannot be used, or the file system fails.
-    pub fn begin(place: &RecordDestination) -> Result<Self, RecordError> {
+    pub fn begin(place: &RecordDestination) -> Result<Self, ToolError> {
         let beginning = match place {
             RecordDestination::Temporary { is_repeatable } | RecordDestination::OfRunner { is_repeatable, .. } => {
                 if *is_repeatable {

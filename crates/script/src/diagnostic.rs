@@ -6,11 +6,11 @@
 //! Deliberately missing: colours, and failures that are not errors of a script.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::{fmt, io};
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
-use splitbrain_core::base::{counted, limits};
+use splitbrain_core::base::{SystemError, ToolError, counted, limits};
 
 use crate::doubtful_words::DoubtfulWords;
 use crate::excerpt::Excerpt;
@@ -102,6 +102,17 @@ pub struct DiagnosticReport {
     lines: BTreeMap<usize, String>,
     /// Whether the script did not fit into memory. That is a failure of the machine, and the script may be correct.
     pub is_out_of_memory: bool,
+}
+
+impl From<DiagnosticReport> for ToolError {
+    fn from(errors: DiagnosticReport) -> Self {
+        if errors.is_out_of_memory {
+            let text = "it does not fit into the available memory; raise the memory limit, or split the script";
+            let source = io::Error::new(io::ErrorKind::OutOfMemory, text);
+            return Self::Environment(SystemError { attempt: "parse the script".to_owned(), source });
+        }
+        Self::Mistake(errors.to_string())
+    }
 }
 
 impl DiagnosticReport {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 use splitbrain_console::colour::standard_error;
 use splitbrain_console::fitted;
+pub use splitbrain_core::base::ToolError as Failure;
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
@@ -15,7 +16,7 @@ use splitbrain_golden::{Mode, SCRIPTS};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
 use splitbrain_record::TRACE;
-use splitbrain_script::{DiagnosticReport, Notation, Source, nearest};
+use splitbrain_script::{Notation, Source, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
 use splitbrain_sim::experiment::TABLE;
 
@@ -24,31 +25,6 @@ use crate::repeat::can_be_read_again;
 
 /// The path of this program, from which it starts its own processes. It stays valid if the file is replaced.
 pub const OWN_PROGRAM: &str = "/proc/self/exe";
-
-/// Why a subcommand ends without a result.
-pub enum Failure {
-    /// The user made a usage error, which this text explains.
-    Mistake(String),
-    /// The environment failed, such as a file or a process.
-    Environment(SystemError),
-}
-
-impl From<SystemError> for Failure {
-    fn from(error: SystemError) -> Self {
-        Self::Environment(error)
-    }
-}
-
-impl From<DiagnosticReport> for Failure {
-    fn from(errors: DiagnosticReport) -> Self {
-        if errors.is_out_of_memory {
-            let text = "it does not fit into the available memory; raise the memory limit, or split the script";
-            let source = io::Error::new(io::ErrorKind::OutOfMemory, text);
-            return Self::Environment(SystemError { attempt: "parse the script".to_owned(), source });
-        }
-        Self::Mistake(errors.to_string())
-    }
-}
 
 /// Returns whether a missing path or `-` stands for standard input.
 pub fn is_standard_input(path: Option<&Path>) -> bool {
@@ -127,7 +103,7 @@ fn missing(name: &str) -> Failure {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
-    Failure::Mistake(format!("error: script `{name}` does not exist{meant}"))
+    Failure::usage(format!("script `{name}` does not exist{meant}"))
 }
 
 /// Returns the error that a directory was named in place of a script, with the subcommand that takes this directory.
@@ -137,7 +113,7 @@ fn folder(path: &Path) -> Failure {
     } else {
         format!("name a script in it, or run all its scripts with `{}`", test_command(path))
     };
-    Failure::Mistake(format!("error: `{}` is a directory, not a script; {advice}", path.display()))
+    Failure::usage(format!("`{}` is a directory, not a script; {advice}", path.display()))
 }
 
 /// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.
@@ -204,8 +180,7 @@ pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), Failure> {
 
 /// Returns whether golden files are written (`--accept`) or compared.
 pub fn mode(accept: bool) -> Result<Mode, Failure> {
-    let mode = if accept { Mode::accept() } else { Ok(Mode::Compare) };
-    mode.map_err(|in_ci| Failure::Mistake(format!("error: {in_ci}")))
+    if accept { Mode::accept().map_err(Failure::usage) } else { Ok(Mode::Compare) }
 }
 
 /// Opens the trace of a run, or a recording. Skips the byte order mark that some editors write.

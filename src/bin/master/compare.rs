@@ -23,8 +23,7 @@ use crate::repeat::repeat_under_line;
 pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
     let names = &arguments.protocols;
     if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
-        let text = format!("error: `{twice}` appears twice in --protocols; list each protocol once");
-        return Err(Failure::Mistake(text));
+        return Err(Failure::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
     }
     let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit)?;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;

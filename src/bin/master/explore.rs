@@ -73,16 +73,6 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     })
 }
 
-impl From<SearchError> for Failure {
-    fn from(error: SearchError) -> Self {
-        match error {
-            // The parser's diagnostics have their own label.
-            SearchError::Invalid(text) => Self::Mistake(format!("error: {}", text.trim_start_matches("error: "))),
-            SearchError::Environment(error) => Self::Environment(error),
-        }
-    }
-}
-
 /// Warns of options without an effect, and of a script that judges nothing.
 fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
     if arguments.guided {

@@ -19,8 +19,8 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
     // `master fmt FILE > FILE`: the shell has truncated the script before this program started.
     if let Some(path) = path.filter(|path| bytes.is_empty() && is_standard_output(path)) {
         let (write, path) = (ShellCommand::new("master fmt --write").path(path), path.display());
-        return Err(Failure::Mistake(format!(
-            "error: {path} is empty: the shell's output redirection truncated it; use `{write}` to format a file in \
+        return Err(Failure::usage(format!(
+            "{path} is empty: the shell's output redirection truncated it; use `{write}` to format a file in \
              place"
         )));
     }
@@ -34,7 +34,7 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
         Some(path) if text.as_bytes() != bytes => write_whole(path, &text)?,
         Some(_) => {}
         None if arguments.write => {
-            return Err(Failure::Mistake("error: --write needs the path of a script".to_owned()));
+            return Err(Failure::usage("--write needs the path of a script"));
         }
         None => return print(text),
     }

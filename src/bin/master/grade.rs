@@ -96,7 +96,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
     let GradeArguments { scripts, snapshots, program, .. } = arguments;
     let (first, last) = arguments.seeds;
     if last - first >= MAX_SEEDS {
-        return Err(Failure::Mistake(format!("error: --seeds: too many seeds; the maximum is {MAX_SEEDS}")));
+        return Err(Failure::usage(format!("--seeds: too many seeds; the maximum is {MAX_SEEDS}")));
     }
     let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
@@ -125,9 +125,6 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
 fn existing(option: &str, folder: &Path) -> Result<PathBuf, Failure> {
     let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
     found.ok_or_else(|| {
-        Failure::Mistake(format!(
-            "error: {option}: expected an existing directory other than /, found {}",
-            folder.display()
-        ))
+        Failure::usage(format!("{option}: expected an existing directory other than /, found {}", folder.display()))
     })
 }

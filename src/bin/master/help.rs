@@ -31,11 +31,10 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
         (Some(text), _) => print(format!("{}\n", text.trim_end())),
         (None, Some("commands")) => {
             let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-            let text = format!("error: unknown command `{name}`; {near}`master help commands` lists all commands");
-            Err(Failure::Mistake(text))
+            Err(Failure::usage(format!("unknown command `{name}`; {near}`master help commands` lists all commands")))
         }
-        (None, topic) => Err(Failure::Mistake(format!(
-            "error: unknown help topic `{}`; try `master help`, `master help commands`, `master help yaml` or \
+        (None, topic) => Err(Failure::usage(format!(
+            "unknown help topic `{}`; try `master help`, `master help commands`, `master help yaml` or \
              `master help manual`",
             topic.unwrap_or_default()
         ))),

@@ -17,19 +17,18 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, Failure> {
     let path = if record.is_dir() { record.join(HISTORY) } else { record.clone() };
     let name = path.display();
     let text = fs::read_to_string(&path).map_err(SystemError::while_trying(|| format!("read the history {name}")))?;
-    let mistake = |what: String| Failure::Mistake(format!("error: {name}: {what}"));
-    let mut calls = read_history(&text).map_err(|error| mistake(error.to_string()))?;
+    let invalid = |what: String| Failure::usage(format!("{name}: {what}"));
+    let mut calls = read_history(&text).map_err(|error| invalid(error.to_string()))?;
     // A workload may have run transactions. Knossos cannot judge these, and one key would be only a part of them.
     if *checker == HistoryChecker::Elle && key.is_none() {
         let transactions = transactions_for_elle(&calls);
         if !transactions.is_empty() {
-            print(transactions)?;
-            return Ok(Verdict::Passed);
+            return print(transactions);
         }
     }
     calls.retain(|call| matches!(call.request, Request::Operation(_)));
     if calls.is_empty() {
-        return Err(mistake(
+        return Err(invalid(
             "the history has no put, get or cas; to check the history of a workload, use `master check`".to_owned(),
         ));
     }
@@ -40,15 +39,14 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, Failure> {
     if chosen == 0
         && let Some(key) = key.as_ref()
     {
-        return Err(mistake(format!("no operation uses the key {key}; the keys are {}", known())));
+        return Err(invalid(format!("no operation uses the key {key}; the keys are {}", known())));
     }
     if *checker == HistoryChecker::Knossos && chosen > 1 {
-        return Err(mistake(format!("Knossos checks one key at a time; choose one with --key: {}", known())));
+        return Err(invalid(format!("Knossos checks one key at a time; choose one with --key: {}", known())));
     }
     calls.retain(|call| is_chosen(call.operation().key()));
     print(match checker {
         HistoryChecker::Knossos => for_knossos(&calls),
         HistoryChecker::Elle => for_elle(&calls),
-    })?;
-    Ok(Verdict::Passed)
+    })
 }

@@ -56,7 +56,7 @@ use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_host::{diagnostic_log, signals};
 use splitbrain_protocols::Protocol;
-use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RecordError, RunRecord, WRITTEN_BY};
+use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
@@ -174,7 +174,7 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         let for_scripts = [("--wall-limit", arguments.limits.run.is_some()), ("--strict", arguments.strict)];
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
-            return Err(Failure::Mistake(format!("error: {option} cannot be used at the interactive prompt")));
+            return Err(Failure::usage(format!("{option} cannot be used at the interactive prompt")));
         }
         return recorded(arguments, mode, RunSource::Prompt, None, |recording| {
             let (verdict, gaps) =
@@ -215,8 +215,8 @@ fn run_parsed(
     if arguments.in_process
         && let Some(own) = own_program
     {
-        return Err(Failure::Mistake(format!(
-            "error: {}:{}: `run` starts a separate process, so it cannot be used with --in-process",
+        return Err(Failure::usage(format!(
+            "{}:{}: `run` starts a separate process, so it cannot be used with --in-process",
             script.source_name, own.place.line
         )));
     }
@@ -307,8 +307,8 @@ fn create_capture(path: &Path) -> Result<Sink, Failure> {
     // A capture begins with the number of its first block, and names the program within that block.
     if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
         let path = path.display();
-        return Err(Failure::Mistake(format!(
-            "error: `{path}` exists and is not a capture written by --pcap; choose another name"
+        return Err(Failure::usage(format!(
+            "`{path}` exists and is not a capture written by --pcap; choose another name"
         )));
     }
     Ok(create(path)?)
@@ -368,13 +368,7 @@ fn recorded(
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
-    let record = RunRecord::begin(&destination(arguments, source)).map_err(|error| match error {
-        RecordError::Environment(error) => Failure::Environment(error),
-        RecordError::NotEmpty { .. }
-        | RecordError::NotAFolder { .. }
-        | RecordError::NotARecord { .. }
-        | RecordError::BadLimit(_) => Failure::Mistake(format!("error: {error}")),
-    })?;
+    let record = RunRecord::begin(&destination(arguments, source))?;
     let removal = record.temporary().map(|folder| remove_at_exit(folder, &interruption));
     let out = standard_output(source)?;
     let hash = arguments.trace_hash.then(TraceHash::default);

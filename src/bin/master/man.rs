@@ -30,12 +30,14 @@ const TEXT_WIDTH: usize = 71;
 pub fn man(directory: &Path) -> Result<Verdict, Failure> {
     let pages: Vec<_> = pages().into_iter().map(|(name, text)| (directory.join(format!("{name}.1")), text)).collect();
     if directory.symlink_metadata().is_ok() && !directory.is_dir() {
-        let text = format!("error: `{}` is not a directory; name a directory for the man pages", directory.display());
-        return Err(Failure::Mistake(text));
+        return Err(Failure::usage(format!(
+            "`{}` is not a directory; name a directory for the man pages",
+            directory.display()
+        )));
     }
     if let Some((path, _)) = pages.iter().find(|(path, _)| is_foreign(path)) {
-        return Err(Failure::Mistake(format!(
-            "error: `{}` exists and was not written by `master man`; remove it, or choose another directory",
+        return Err(Failure::usage(format!(
+            "`{}` exists and was not written by `master man`; remove it, or choose another directory",
             path.display()
         )));
     }

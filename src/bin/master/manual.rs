@@ -80,5 +80,5 @@ pub fn page(name: &str) -> Result<String, Failure> {
         return Ok(format!("{text}\n---\n{FOOTER}"));
     }
     let near = nearest(stem, names()).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-    Err(Failure::Mistake(format!("error: unknown manual page `{name}`; {near}`master help manual` lists all pages")))
+    Err(Failure::usage(format!("unknown manual page `{name}`; {near}`master help manual` lists all pages")))
 }

@@ -121,8 +121,8 @@ fn show_one(
 fn too_high(height: impl std::fmt::Display) -> Failure {
     let hint =
         "use --html FILE for the whole run, or select a part with --why, --around, --from, --to, --node or --type";
-    Failure::Mistake(format!(
-        "error: the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; {hint}"
+    Failure::usage(format!(
+        "the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; {hint}"
     ))
 }
 
@@ -166,7 +166,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
     let sources: Vec<_> = std::iter::once(source).chain(other).collect();
     let count = sources.len().max(seed.len()).max(protocol.len());
     if count > 2 {
-        return Err(Failure::Mistake("error: at most two runs can be shown side by side".to_owned()));
+        return Err(Failure::usage("at most two runs can be shown side by side"));
     }
     let for_one = [
         ("--svg", arguments.svg.is_some()),
@@ -175,7 +175,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
         ("--why", arguments.why.is_some()),
     ];
     if let Some((option, _)) = for_one.iter().find(|(_, is_given)| *is_given && count == 2) {
-        return Err(Failure::Mistake(format!("error: {option} cannot be used when comparing two runs")));
+        return Err(Failure::usage(format!("{option} cannot be used when comparing two runs")));
     }
     let planted = planted_bug(arguments).map(|bug| &bug.protocol);
     // An option that is given once is used for both runs.
@@ -202,9 +202,7 @@ fn draw(
     let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
     let (trace, verdict, gaps) = match saved_trace(run.source) {
         Some(_) if arguments.warnings.deny_warnings => {
-            return Err(Failure::Mistake(
-                "error: --deny-warnings needs a script; a saved run is only shown".to_owned(),
-            ));
+            return Err(Failure::usage("--deny-warnings needs a script; a saved run is only shown"));
         }
         Some(trace) => {
             if let Some(watch) = &watch {
@@ -227,7 +225,7 @@ fn draw(
             attempt: format!("read {}", trace.display()),
             source: std::io::Error::other(error),
         }),
-        _ => Failure::Mistake(format!("error: {}: {error}", trace.display())),
+        _ => Failure::usage(format!("{}: {error}", trace.display())),
     })?;
     diagram.add_missing_warnings(&gaps);
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
@@ -270,9 +268,7 @@ fn record(
     // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
     let in_process = own_program(&script.statements).is_none();
     if !in_process && arguments.plant.is_some() {
-        return Err(Failure::Mistake(
-            "error: --plant works only with the built-in servers, but the script uses `run`".to_owned(),
-        ));
+        return Err(Failure::usage("--plant works only with the built-in servers, but the script uses `run`"));
     }
     let nodes = folder.join("nodes");
     let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
@@ -347,9 +343,10 @@ fn add_states(
 /// Returns an error if a file would be replaced that is not a drawing of splitbrain.
 fn refuse_foreign(file: &Path) -> Result<(), Failure> {
     if ![PAGE_MARK, PICTURE_MARK].iter().any(|mark| may_be_replaced(file, mark)) {
-        let text =
-            format!("error: {} exists and is not a splitbrain report or diagram; choose another name", file.display());
-        return Err(Failure::Mistake(text));
+        return Err(Failure::usage(format!(
+            "{} exists and is not a splitbrain report or diagram; choose another name",
+            file.display()
+        )));
     }
     Ok(())
 }
@@ -377,23 +374,21 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
     let mut view = chosen_part(arguments);
     let end = diagrams.iter().map(|diagram| diagram.end).max().unwrap_or_default();
     if view.from > end {
-        return Err(Failure::Mistake(format!("error: --from is after the end of the run, which is at {end} s")));
+        return Err(Failure::usage(format!("--from is after the end of the run, which is at {end} s")));
     }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
-        return Err(Failure::Mistake(format!(
-            "error: --node: unknown node {node}; the nodes are {}",
-            listed(&diagram.nodes)
-        )));
+        return Err(Failure::usage(format!("--node: unknown node {node}; the nodes are {}", listed(&diagram.nodes))));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
     types.extend(diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()).then_some(DISK_CALL_TYPE));
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {
         types.sort_unstable();
         types.dedup();
-        let text =
-            format!("error: --type: the run has no message of type `{unknown}`; its types are {}", types.join(", "));
-        return Err(Failure::Mistake(text));
+        return Err(Failure::usage(format!(
+            "--type: the run has no message of type `{unknown}`; its types are {}",
+            types.join(", ")
+        )));
     }
     if let Some(text) = &arguments.around {
         let operation = &diagram.operations[find_operation(diagram, text, "--around")?];
@@ -441,8 +436,8 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
     };
     find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
         let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
-        Failure::Mistake(format!(
-            "error: {option}: no operation matches `{text}`; the operations include:{}",
+        Failure::usage(format!(
+            "{option}: no operation matches `{text}`; the operations include:{}",
             known.collect::<String>()
         ))
     })

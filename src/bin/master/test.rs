@@ -10,8 +10,8 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
-    DiscoveryError, EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode,
-    ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
+    EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
+    Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain_host::whole_file::make_folder_of;
 use splitbrain_host::workers;
@@ -19,7 +19,7 @@ use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
-use crate::common::{Failure, mode, tell};
+use crate::common::{Failure, OWN_PROGRAM, mode, tell};
 use crate::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.
@@ -28,21 +28,11 @@ const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// Compares scripts with their golden files, or writes the golden files.
 pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
     let mode = mode(arguments.accept)?;
-    let mut reports = reports(arguments).map_err(|error| match error {
-        ReportError::ForeignFile { .. } => Failure::Mistake(format!("error: {error}")),
-        ReportError::Environment(error) => Failure::Environment(error),
-    })?;
+    let mut reports = reports(arguments)?;
     // These come first, so that a signal leaves neither a process nor a temporary directory behind.
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
-    match splitbrain_golden::test(&suite(arguments, mode), &interruption, &mut reports) {
-        Ok(verdict) => Ok(verdict),
-        Err(DiscoveryError::Environment(error)) => Err(error.into()),
-        Err(unusable) => {
-            tell(format_args!("error: {unusable}"));
-            Ok(unusable.verdict())
-        }
-    }
+    splitbrain_golden::test(&suite(arguments, mode), &interruption, &mut reports)
 }
 
 fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
@@ -57,7 +47,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
             shard: arguments.shard,
         },
-        program: PathBuf::from("/proc/self/exe"),
+        program: PathBuf::from(OWN_PROGRAM),
         jobs: workers::count(arguments.jobs),
         repeat: arguments.repeat,
         mode,
@@ -67,7 +57,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     }
 }
 
-fn reports(arguments: &TestArguments) -> Result<Reporters, ReportError> {
+fn reports(arguments: &TestArguments) -> Result<Reporters, Failure> {
     let choice = match arguments.color {
         ColorChoice::Auto => AutoStream::choice(&io::stdout()),
         ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,

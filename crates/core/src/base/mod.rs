@@ -36,4 +36,4 @@ pub use shard::{Shard, ShardError};
 pub use shell_command::{ShellCommand, shell_word};
 pub use text::{beginning, counted, decimal, grouped, is_printable, listed, parse_decimal, whole_number};
 pub use time::{NotASpan, Span, Time};
-pub use verdict::{SystemError, Verdict};
+pub use verdict::{SystemError, ToolError, Verdict};

@@ -3,8 +3,8 @@
 //! Three kinds of failure are kept apart: an *error* in the script or its use, a failure of the *environment*, and a
 //! *finding*. A bug of splitbrain itself panics.
 
-use std::io;
 use std::process::ExitCode;
+use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -75,6 +75,24 @@ impl Verdict {
 impl From<Verdict> for ExitCode {
     fn from(verdict: Verdict) -> Self {
         Self::from(verdict.exit_code())
+    }
+}
+
+/// Why a subcommand of `master` ends without a result.
+#[derive(Debug, thiserror::Error)]
+pub enum ToolError {
+    /// The command line or a script has an error. The text is the whole message, with its `error:` label.
+    #[error("{0}")]
+    Mistake(String),
+    /// The environment failed, such as a file or a process.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+impl ToolError {
+    /// Returns a usage error with this explanation.
+    pub fn usage(text: impl fmt::Display) -> Self {
+        Self::Mistake(format!("error: {text}"))
     }
 }
 

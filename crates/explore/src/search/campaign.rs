@@ -5,7 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{SystemError, ToolError};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
@@ -72,6 +72,16 @@ pub enum SearchError {
     /// A file or process of this machine has failed.
     #[error(transparent)]
     Environment(#[from] SystemError),
+}
+
+impl From<SearchError> for ToolError {
+    fn from(error: SearchError) -> Self {
+        match error {
+            // The parser's diagnostics have their own label.
+            SearchError::Invalid(text) => Self::usage(text.trim_start_matches("error: ")),
+            SearchError::Environment(error) => Self::Environment(error),
+        }
+    }
 }
 
 impl Campaign<'_> {

@@ -10,7 +10,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{Shard, SystemError, Verdict, counted};
+use splitbrain_core::base::{Shard, SystemError, ToolError, Verdict, counted};
 use splitbrain_diagram::{PAGE_MARK, document, escaped};
 use splitbrain_host::whole_file::{expect_writable, may_be_replaced, write_whole};
 
@@ -23,7 +23,7 @@ use crate::outcome::{CaseOutcome, UNANSWERED};
 use crate::report::description::{
     Detail, commands, details, headline, help_command, stray_files, totals, warning_list,
 };
-use crate::report::{ReportError, Reporter};
+use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
 
 /// The size of the details of all failures in the index, in bytes. Failures beyond it are only listed.
@@ -56,7 +56,7 @@ impl HtmlReporter {
     ///
     /// # Errors
     /// A file of the user's has the name of a page, or the directory cannot be written.
-    pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ReportError> {
+    pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ToolError> {
         Ok(Self {
             folder: PageFolder::open(folder)?,
             shard,
@@ -228,7 +228,7 @@ struct PageFolder {
 }
 
 impl PageFolder {
-    fn open(path: PathBuf) -> Result<Self, ReportError> {
+    fn open(path: PathBuf) -> Result<Self, ToolError> {
         fs::create_dir_all(&path)
             .map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))?;
         let mut stale = entries(&path)?;
@@ -237,7 +237,7 @@ impl PageFolder {
         // The runner makes neither links nor directories, so these are the user's too.
         let is_own = |file: &Path| file.is_file() && !file.is_symlink() && may_be_replaced(file, PAGE_MARK);
         if let Some(foreign) = stale.iter().find(|file| !is_own(file)) {
-            return Err(ReportError::ForeignFile { option: "--html", path: foreign.clone() });
+            return Err(foreign_file("--html", foreign));
         }
         expect_writable(&path.join(INDEX))?;
         Ok(Self { path, stale, runs: 0, bytes: 0, left_out: 0 })

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 
 use crate::case::Case;
@@ -10,7 +10,7 @@ use crate::cause::cause;
 use crate::outcome::{CaseOutcome, Finding};
 use crate::report::description::{commands, help_command};
 use crate::report::xml::Element;
-use crate::report::{ReportError, Reporter};
+use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
 
 /// The name of the report, and of its suite if the user names none.
@@ -31,9 +31,9 @@ impl JunitReporter {
     ///
     /// # Errors
     /// If the file exists, and is no report.
-    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ReportError> {
+    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ToolError> {
         if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
-            return Err(ReportError::ForeignFile { option: "--junit", path });
+            return Err(foreign_file("--junit", &path));
         }
         Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
     }

@@ -1,9 +1,9 @@
 //! Writes reports of outcomes, for people, programs and CI systems.
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use splitbrain_console::{erase_progress, show_progress_bar};
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{SystemError, ToolError};
 
 use crate::case::Case;
 use crate::outcome::CaseOutcome;
@@ -62,23 +62,12 @@ pub trait Reporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError>;
 }
 
-/// The reason why a report cannot be begun.
-#[derive(Debug, thiserror::Error)]
-pub enum ReportError {
-    /// The report would replace a file that is no report.
-    #[error(
+/// Returns the error that the report of `option` would replace a file that is no report.
+fn foreign_file(option: &str, path: &Path) -> ToolError {
+    ToolError::usage(format!(
         "{option} {}: the file exists and is not a `master test` report; choose another path, or remove the file",
         path.display()
-    )]
-    ForeignFile {
-        /// The option that asks for the report.
-        option: &'static str,
-        /// The path of that file.
-        path: PathBuf,
-    },
-    /// A system call failed.
-    #[error(transparent)]
-    Environment(#[from] SystemError),
+    ))
 }
 
 /// Several reports, and a progress bar on standard error if that is a terminal.
