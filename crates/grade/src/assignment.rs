@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::{SystemError, parse_decimal};
+use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
 use splitbrain_golden::{TRANSCRIPT, is_script};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
@@ -31,25 +31,8 @@ pub struct GradedScript {
     pub programs: Vec<String>,
 }
 
-/// Why nothing can be graded.
-#[derive(Debug, thiserror::Error)]
-pub enum GradeError {
-    /// The teacher has made a usage error, which this text explains.
-    #[error("{0}")]
-    Mistake(String),
-    /// The machine has failed.
-    #[error(transparent)]
-    Environment(#[from] SystemError),
-}
-
-impl From<DiagnosticReport> for GradeError {
-    fn from(errors: DiagnosticReport) -> Self {
-        Self::Mistake(errors.to_string())
-    }
-}
-
-pub(super) fn mistake<T>(text: impl std::fmt::Display) -> Result<T, GradeError> {
-    Err(GradeError::Mistake(format!("error: {text}")))
+pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolError> {
+    Err(ToolError::usage(text))
 }
 
 /// Reads the scripts in a directory, in the order of their names. `goldens` is the directory with a directory of golden
@@ -61,9 +44,9 @@ pub fn read_scripts(
     folder: &Path,
     goldens: Option<&Path>,
     program: Option<&str>,
-) -> Result<Vec<GradedScript>, GradeError> {
+) -> Result<Vec<GradedScript>, ToolError> {
     let Ok(entries) = fs::read_dir(folder) else {
-        return mistake(format_args!("--scripts: no such directory: {}", folder.display()));
+        return usage_error(format!("--scripts: no such directory: {}", folder.display()));
     };
     let mut paths: Vec<_> =
         entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
@@ -73,10 +56,10 @@ pub fn read_scripts(
         (name.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
     });
     if paths.is_empty() {
-        return mistake(format_args!("--scripts: {} contains no .txt, .yaml or .yml files", folder.display()));
+        return usage_error(format!("--scripts: {} contains no .txt, .yaml or .yml files", folder.display()));
     }
     if let Some([one, other]) = paths.windows(2).find(|pair| pair[0].file_stem() == pair[1].file_stem()) {
-        return mistake(format_args!(
+        return usage_error(format!(
             "{} and {} would have the same name in the results; rename one of them",
             one.display(),
             other.display()
@@ -85,12 +68,12 @@ pub fn read_scripts(
     paths.iter().map(|path| read_script(path, goldens, program)).collect()
 }
 
-fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, GradeError> {
+fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, ToolError> {
     let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
     // The name is that of a directory among the reports of each submission.
     let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
     if reports.iter().map(|(file, _)| *file).chain([".", "..", "build.log"]).any(|taken| taken == name) {
-        return mistake(format_args!("{shown}: the name `{name}` is already used in the results; rename the script"));
+        return usage_error(format!("{shown}: the name `{name}` is already used in the results; rename the script"));
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
     let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
@@ -101,12 +84,12 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     };
     let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
     let Some(first_run) = script.statements.iter().position(|statement| statement.action.node_spec().is_some()) else {
-        return mistake(format_args!(
+        return usage_error(format!(
             "{shown} has no `run` command, so it would not start the submission; add `run`, or pass --program"
         ));
     };
     if !joined_nodes(&script.statements[first_run..]).iter().any(|node| node.is_server()) {
-        return mistake(format_args!(
+        return usage_error(format!(
             "{shown} starts no server after `run`, so it would not run the submission; put `run` before `nodes` or `cluster`"
         ));
     }
@@ -118,7 +101,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     if !statements().any(|statement| statement.command.is_check && !is_snapshot(statement))
         && !golden.as_ref().is_some_and(is_compared)
     {
-        return mistake(format_args!(
+        return usage_error(format!(
             "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
         ));
     }
@@ -135,7 +118,7 @@ pub(super) fn parse(name: &str, text: &str) -> Result<Script, DiagnosticReport> 
 }
 
 /// Returns a script with another command after each `run`, or with a `run` before it if it has none.
-fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError> {
+fn with_program(script: &mut Script, program: &str) -> Result<String, ToolError> {
     let line = format!("run {}\n", serde_json::json!(program));
     let command = script::parse(&TABLE, &Source::from_bytes("--program", line.clone().into())?)?.statements[0]
         .arguments[0]
@@ -149,7 +132,7 @@ fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError
 }
 
 /// Returns the points that the comment `# points 2` gives a script, or else one. `text` is its source.
-fn points_of(script: &Script, text: &str) -> Result<Points, GradeError> {
+fn points_of(script: &Script, text: &str) -> Result<Points, ToolError> {
     let mut found = None;
     for comment in script.remarks.comments() {
         let comment = comment.trim_start_matches(['#', '/']);
@@ -167,13 +150,13 @@ fn points_of(script: &Script, text: &str) -> Result<Points, GradeError> {
         };
         let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MAX_POINTS * Points::ONE.0)
         else {
-            return mistake(format_args!(
+            return usage_error(format!(
                 "{}: points must be a number from 0 to {MAX_POINTS}, as in `# points 2.5`",
                 place()
             ));
         };
         if found.replace(Points(points)).is_some() {
-            return mistake(format_args!("{}: duplicate `# points` comment", place()));
+            return usage_error(format!("{}: duplicate `# points` comment", place()));
         }
     }
     Ok(found.unwrap_or(Points::ONE))
@@ -182,6 +165,13 @@ fn points_of(script: &Script, text: &str) -> Result<Points, GradeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_script_that_does_not_fit_into_memory_is_a_system_error() {
+        let Err(mut report) = parse("a.txt", "heel\n") else { panic!("the command is unknown") };
+        report.is_out_of_memory = true;
+        assert!(matches!(ToolError::from(report), ToolError::Environment(_)));
+    }
 
     #[test]
     fn points_are_the_beginning_of_a_comment() {

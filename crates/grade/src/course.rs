@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use std::{env, fs};
 
 use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
-use splitbrain_core::base::{SystemError, shell_word};
+use splitbrain_core::base::{SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::children::{ChildProcesses, ShutdownStage, end_in_words};
 use splitbrain_host::diagnostic_log;
@@ -19,7 +19,7 @@ use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::assignment::{GradeError, GradedScript, mistake};
+use crate::assignment::{GradedScript, usage_error};
 use crate::boxes::BoxRules;
 use crate::files::{FileList, only_folder_in};
 use crate::job::{Job, JobError, Task, grade_of_listing};
@@ -80,7 +80,7 @@ pub fn grade(
     course: &Course,
     interruption: &Interruption,
     listener: &mut dyn FnMut(GradingEvent<'_>),
-) -> Result<Option<Gradebook>, GradeError> {
+) -> Result<Option<Gradebook>, ToolError> {
     let submissions = name_submissions(course)?;
     let temporary = TemporaryDirectory::new().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
     let (temporary, _folder) =
@@ -108,7 +108,7 @@ pub fn grade(
     Ok(Some(book))
 }
 
-fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
+fn name_submissions(course: &Course) -> Result<Vec<Submission>, ToolError> {
     let reports = course_files(&Gradebook::default());
     let mut names: BTreeSet<_> = reports.iter().map(|(name, _)| *name).chain([SAVED]).map(str::to_owned).collect();
     // `--out class/grades class/*` names the results too, from the second time on.
@@ -121,17 +121,17 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
             } else {
                 "each submission must be a directory"
             };
-            return mistake(format_args!("`{}` is not a directory; {hint}", given.display()));
+            return usage_error(format!("`{}` is not a directory; {hint}", given.display()));
         };
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();
         let path = given.display();
         if name.is_empty() || folder.to_str().is_none() {
-            return mistake(format_args!("the submission directory `{path}` must have a name and a valid UTF-8 path"));
+            return usage_error(format!("the submission directory `{path}` must have a name and a valid UTF-8 path"));
         }
         if !names.insert(name.clone()) {
             let is_reserved = name == SAVED || reports.iter().any(|(report, _)| *report == name);
             let other = if is_reserved { "a file of the results" } else { "another submission" };
-            return mistake(format_args!("{other} is already named `{name}`; rename the directory `{path}`"));
+            return usage_error(format!("{other} is already named `{name}`; rename the directory `{path}`"));
         }
         let folder = only_folder_in(&folder).filter(|inner| !is_named_by(course, inner)).unwrap_or(folder);
         Ok(Submission { name, folder, hash: OnceLock::new(), built: OnceLock::new() })
@@ -340,7 +340,7 @@ impl JobStarter {
     }
 
     /// Checks that this machine has sandboxes, and that these have the programs which the scripts and the build name.
-    fn test_box(&self, course: &Course) -> Result<(), GradeError> {
+    fn test_box(&self, course: &Course) -> Result<(), ToolError> {
         let succeeds = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
             let task = Task::Build { command, built: results.path().join("built"), log: results.path().join("log") };
@@ -359,7 +359,7 @@ impl JobStarter {
         // Any other program is a file of the submission.
         for program in programs.into_iter().filter(|program| program.starts_with('/') || !program.contains('/')) {
             if !succeeds(format!("command -v {}", shell_word(program)))? {
-                return mistake(missing_program(program));
+                return usage_error(missing_program(program));
             }
         }
         Ok(())

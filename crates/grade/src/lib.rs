@@ -19,7 +19,7 @@ mod reason;
 mod reports;
 mod results;
 
-pub use assignment::{GradeError, GradedScript, read_scripts};
+pub use assignment::{GradedScript, read_scripts};
 pub use boxes::BoxRules;
 pub use course::{Course, GradingEvent, grade};
 pub use job::do_job;

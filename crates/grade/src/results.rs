@@ -7,10 +7,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{SystemError, ToolError};
 use splitbrain_host::whole_file::write_whole;
 
-use crate::assignment::{GradeError, mistake};
+use crate::assignment::usage_error;
 use crate::job::EVIDENCE;
 use crate::marks::{RunGrade, RunResult};
 
@@ -35,19 +35,19 @@ pub(super) struct ResultFolder {
 }
 
 impl ResultFolder {
-    pub fn open(path: &Path, earlier: EarlierResults) -> Result<Self, GradeError> {
+    pub fn open(path: &Path, earlier: EarlierResults) -> Result<Self, ToolError> {
         let shown = path.display();
         let is_empty = !path.exists() || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
         match (is_empty, path.join(SAVED).is_dir(), earlier) {
             (true, ..) | (false, true, EarlierResults::Resumed) => {}
             (false, true, EarlierResults::Refused) => {
-                return mistake(format_args!(
+                return usage_error(format!(
                     "--out: {shown} already contains results; use --resume to keep those that are still valid and \
                      grade the rest"
                 ));
             }
             (false, false, _) => {
-                return mistake(format_args!(
+                return usage_error(format!(
                     "--out: {shown} exists and is not a results directory; choose another name"
                 ));
             }
@@ -57,7 +57,7 @@ impl ResultFolder {
         let (path, saved) = opened.map_err(SystemError::while_trying(|| format!("create the directory {shown}")))?;
         match nix::fcntl::Flock::lock(saved, nix::fcntl::FlockArg::LockExclusiveNonblock) {
             Ok(lock) => Ok(Self { path, _lock: lock }),
-            Err(_) => mistake(format_args!("--out: another `master grade` is writing to {shown}")),
+            Err(_) => usage_error(format!("--out: another `master grade` is writing to {shown}")),
         }
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_console::{erase_progress, fitted};
 use splitbrain_container::{Orphans, ResourceLimits};
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_grade::{BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
+use splitbrain_grade::{BoxRules, Course, EarlierResults, GradingEvent, read_scripts, summary_line};
 use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 
@@ -15,15 +15,6 @@ use crate::search_progress::ProgressLine;
 
 /// The most seeds of one script.
 const MAX_SEEDS: u64 = 1_000;
-
-impl From<GradeError> for Failure {
-    fn from(error: GradeError) -> Self {
-        match error {
-            GradeError::Mistake(text) => Self::Mistake(text),
-            GradeError::Environment(error) => Self::Environment(error),
-        }
-    }
-}
 
 /// Grades submissions, and prints a line for each. Points that are lost are no failure of this command.
 pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
