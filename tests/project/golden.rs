@@ -8,7 +8,7 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{Verdict, limits};
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_sim::cluster::Interruption;
@@ -44,6 +44,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
         earlier_rules: EarlierRules::Refused,
         new_goldens: None,
         run_options: Vec::new(),
+        step_limit_seconds: limits::STEP_WALL_SECONDS,
     };
     let text = Memory::default();
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone())))]);

@@ -1,6 +1,5 @@
 //! Runs one case, and compares repeated runs with each other, and the run with its golden files.
 
-use std::num::NonZeroU32;
 use std::path::Path;
 use std::process::ExitStatus;
 use std::sync::mpsc::{Sender, channel};
@@ -23,20 +22,15 @@ use crate::header::GoldenKind;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
-use crate::run::{GoldenFiles, RunResult, RunStarter};
+use crate::run::{GoldenFiles, RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::variation::variations;
 use crate::wall_time::WallTime;
 
 /// Runs cases, and compares their output with golden files.
-#[derive(Clone, Copy, Debug)]
 pub(super) struct CaseRunner<'a> {
-    pub(super) selection: &'a ScriptSelection,
-    pub(super) starter: &'a RunStarter,
-    pub(super) mode: Mode,
-    pub(super) earlier_rules: EarlierRules,
-    pub(super) new_goldens: Option<GoldenKind>,
-    pub(super) repeat: NonZeroU32,
+    pub(super) suite: &'a Suite,
+    pub(super) starter: &'a RunStarter<'a>,
     /// The temporary directory in which runs write their snapshots.
     pub(super) temporary: &'a Path,
     /// The place for the records of runs that did not pass, if these are kept.
@@ -122,7 +116,7 @@ impl CaseRunner<'_> {
         outcome.run.clone_from(&first.outcome);
         let files = self.compared_files(outcome, &mut first)?;
         let mut differing = None;
-        for number in 2..=self.repeat.get() {
+        for number in 2..=self.suite.repeat.get() {
             let mut run = self.run_once(outcome, Revision::Latest)?;
             let again = self.compared_files(outcome, &mut run)?;
             outcome.findings = variations(&outcome.case, number, [(first.end, &files), (run.end, &again)])?;
@@ -165,8 +159,8 @@ impl CaseRunner<'_> {
             }
         }
         if outcome.status == CaseStatus::Passed
-            && self.mode != Mode::Compare
-            && self.new_goldens.is_some_and(|kind| kind != outcome.golden)
+            && self.suite.mode != Mode::Compare
+            && self.suite.new_goldens.is_some_and(|kind| kind != outcome.golden)
         {
             let path = outcome.case.golden.join(TRANSCRIPT);
             outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
@@ -180,7 +174,7 @@ impl CaseRunner<'_> {
             CaseStatus::Passed => self.compare_files(outcome, &files)?,
             _ => self.add_differences(outcome, &files)?,
         }
-        if self.mode == Mode::Compare {
+        if self.suite.mode == Mode::Compare {
             self.try_earlier_revisions(outcome, &first, &files)?;
         }
         if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
@@ -207,7 +201,7 @@ impl CaseRunner<'_> {
             _ => false,
         };
         let current = ComparedRun { outcome: script, verdict: CaseStatus::of_end(first.end).verdict(), differs };
-        let matching = self.earlier_rules.find_match(current, |revision| {
+        let matching = self.suite.earlier_rules.find_match(current, |revision| {
             let mut run = self.run_once(outcome, revision)?;
             let files = self.compared_files(outcome, &mut run)?;
             Ok((run.end.success() && findings(&outcome.case, &files)?.is_empty()).then_some(run))
@@ -229,11 +223,11 @@ impl CaseRunner<'_> {
         let golden = read(&outcome.case.golden.join(TRANSCRIPT))?;
         let transcript = files.remove(TRANSCRIPT).flatten();
         let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case.script);
-        outcome.golden = match (&golden, self.new_goldens) {
+        outcome.golden = match (&golden, self.suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
             // A script that prints nothing and has checks of its own needs no golden file: the checks decide.
-            (None, None) if self.mode == Mode::Compare && needs_none() => {
+            (None, None) if self.suite.mode == Mode::Compare && needs_none() => {
                 outcome.golden = GoldenKind::Expectations;
                 return Ok(files);
             }
@@ -297,7 +291,7 @@ impl CaseRunner<'_> {
             }
             _ => CaseStatus::Differs,
         };
-        match self.mode {
+        match self.suite.mode {
             Mode::Accept(_) if outcome.status != CaseStatus::Failed => self.accept(outcome, &findings, files),
             Mode::Accept(_) | Mode::Compare => {
                 if outcome.status != CaseStatus::Failed {
@@ -368,21 +362,21 @@ impl CaseRunner<'_> {
 
     /// Returns the `master test` command line that runs the case again.
     fn command(&self, case: &Case) -> ShellCommand {
-        let ScriptSelection { scripts, snapshots, .. } = self.selection;
+        let ScriptSelection { scripts, snapshots, .. } = &self.suite.selection;
         let folders = [("--scripts", scripts, SCRIPTS), ("--snapshots", snapshots, SNAPSHOTS)].into_iter();
         let folders = folders.filter(|(_, folder, default)| *folder != Path::new(default));
         let test = folders.fold(ShellCommand::new("master test"), |test, (name, folder, _)| test.option(name, folder));
-        self.with_case(test.flag("--no-earlier-rules", self.earlier_rules == EarlierRules::Refused), case)
+        self.with_case(test.flag("--no-earlier-rules", self.suite.earlier_rules == EarlierRules::Refused), case)
     }
 
     fn repeating_command(&self, case: &Case) -> String {
-        self.command(case).option("--repeat", self.repeat.to_string()).to_string()
+        self.command(case).option("--repeat", self.suite.repeat.to_string()).to_string()
     }
 
     /// Adds the options of the runs and the arguments of the case to a command.
     fn with_case(&self, command: ShellCommand, case: &Case) -> ShellCommand {
         command
-            .arguments(&self.starter.options)
+            .arguments(&self.suite.run_options)
             .script(&case.script)
             .optional("--protocol", case.protocol.map(|protocol| protocol.name))
     }

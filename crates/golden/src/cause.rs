@@ -22,7 +22,7 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
         return None;
     }
     let told = cause_from_run(outcome).map(|cause| cause.text);
-    let cause = told.or_else(|| outcome.findings.iter().map(cause_of_finding).next())?;
+    let cause = told.or_else(|| outcome.findings.first().map(cause_of_finding))?;
     match (&outcome.evidence.divergence, outcome.status) {
         (Some(divergence), CaseStatus::NotDeterministic) => Some(format!("{cause}; {}", divergence.summary)),
         _ => Some(cause),
@@ -53,18 +53,12 @@ fn in_lines(Finding { path, what }: &Finding) -> String {
 /// Returns the cause if the run itself did not pass. `None` if only a comparison with a golden file or another run
 /// failed.
 fn cause_from_run(outcome: &CaseOutcome) -> Option<RunCause> {
-    match outcome.status {
-        CaseStatus::Passed
-        | CaseStatus::Accepted
-        | CaseStatus::New
-        | CaseStatus::Differs
-        | CaseStatus::NotDeterministic => None,
-        CaseStatus::Mistake
-        | CaseStatus::Failed
-        | CaseStatus::NodeFault
-        | CaseStatus::Undecided
-        | CaseStatus::Environment => cause_of_run(outcome.run.as_ref(), &outcome.case.script, &outcome.stderr),
+    let is_of_comparison =
+        matches!(outcome.status, CaseStatus::New | CaseStatus::Differs | CaseStatus::NotDeterministic);
+    if outcome.status.is_passed() || is_of_comparison {
+        return None;
     }
+    cause_of_run(outcome.run.as_ref(), &outcome.case.script, &outcome.stderr)
 }
 
 /// Returns the cause, followed by the standard error of the run without the lines that contain the cause.
@@ -96,33 +90,36 @@ struct RunCause {
     lines: Vec<String>,
 }
 
+impl RunCause {
+    /// Returns a cause that is one whole line of standard error.
+    fn line(text: String) -> Self {
+        Self { lines: vec![text.clone()], text }
+    }
+}
+
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
 /// A script that was not executed has an error, which only standard error contains.
 fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
-    let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, gaps, .. }) = run else {
-        let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;
-        return Some(RunCause { text: mistake.to_owned(), lines: vec![mistake.to_owned()] });
+    let Some(ScriptOutcome { findings, stopped, stop_reason, stop_log, unanswered, gaps, .. }) = run else {
+        return Some(RunCause::line(stderr.lines().find(|line| line.starts_with("error: "))?.to_owned()));
     };
     let of_gap = |gap: &Gap| RunCause {
         lines: vec![gap.in_script(script.display())],
-        ..cause_in_words("", &gap.located(script.display()), None)
+        ..cause_in_evidence(&gap.located(script.display()))
     };
     let undecided = gaps.iter().find(|gap| gap.is_undecided());
     match (stopped, findings.first(), unanswered) {
-        (Some(reason), _, _) => Some(cause_in_words("error: ", reason, *stop_reason)),
+        (Some(reason), _, _) => Some(cause_in_words("error: ", reason, stop_log, *stop_reason)),
         (None, Some(finding), _) => Some(cause_of_failure(finding, script)),
         (None, None, _) if undecided.is_some() => undecided.map(of_gap),
-        (None, None, Some(unanswered)) => {
-            let text = format!("{UNANSWERED}{unanswered}");
-            Some(RunCause { lines: vec![text.clone()], text })
-        }
+        (None, None, Some(unanswered)) => Some(RunCause::line(format!("{UNANSWERED}{unanswered}"))),
         (None, None, None) => gaps.first().map(of_gap),
     }
 }
 
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
 fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
-    let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line), None);
+    let mut cause = cause_in_evidence(&format!("{}:{}: {finding}", script.display(), finding.line));
     // Standard error has this label before a finding.
     cause.lines[0].insert_str(0, "failed: ");
     let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
@@ -135,27 +132,32 @@ fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
     cause
 }
 
-/// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
-/// node, the line of the log that names an error comes first, because it explains more.
-fn cause_in_words(label: &str, reason: &str, stop: Option<StopReason>) -> RunCause {
+/// Makes a cause from a finding or a gap. Its evidence is free text, in which the output of a program may be quoted.
+fn cause_in_evidence(text: &str) -> RunCause {
+    let log: Vec<_> = text.lines().filter_map(|line| Some(line.strip_prefix(OF_LOG)?.to_owned())).collect();
+    cause_in_words("", text, &log, None)
+}
+
+/// Makes a cause from a reason, whose first line follows `label` on standard error. If a line of `log` names an error,
+/// it comes first, because it explains more.
+fn cause_in_words(label: &str, reason: &str, log: &[String], stop: Option<StopReason>) -> RunCause {
     let first = reason.lines().next().unwrap_or_default();
-    let said = format!("{label}{first}");
-    let log: Vec<_> = reason.lines().filter(|line| line.starts_with(OF_LOG)).collect();
-    let texts: Vec<_> = log.iter().map(|line| line[OF_LOG.len()..].trim()).collect();
+    let heading = format!("{label}{first}");
+    let texts: Vec<_> = log.iter().map(|line| line.trim()).collect();
     // Without a line that names an error, the last line of the log of a node that died is the best one.
     let named = match last_error(&texts) {
         Some(lines) => lines,
         None if stop.is_some_and(StopReason::is_death) && !log.is_empty() => log.len() - 1..log.len(),
-        None => return RunCause { text: said.clone(), lines: vec![said] },
+        None => return RunCause::line(heading),
     };
     let text = format!("{} ({first})", texts[named.clone()].join(" "));
-    let lines = log[named].iter().map(|line| (*line).to_owned());
-    RunCause { text, lines: std::iter::once(said).chain(lines).collect() }
+    let lines = log[named].iter().map(|line| format!("{OF_LOG}{line}"));
+    RunCause { text, lines: std::iter::once(heading).chain(lines).collect() }
 }
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::{NodeName, Verdict};
+    use splitbrain_core::base::NodeName;
     use splitbrain_sim::experiment::UnansweredOperations;
 
     use super::*;
@@ -189,10 +191,12 @@ mod tests {
             ),
             ("sh: 1: pyhton3: not found", "sh: 1: pyhton3: not found"),
         ] {
+            let stop_log = log.lines().map(str::to_owned).collect();
             let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
             let reason = format!("s1 died: exit status 1\n  the last lines of its log:{log}\n  while x");
             let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
-            let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, ..outcome() };
+            let run =
+                ScriptOutcome { stopped: Some(reason.clone()), stop_reason, stop_log, ..ScriptOutcome::default() };
             let stderr = format!("warning: a.txt:1: w\nerror: {reason}\n");
             let expected = format!("{cause} (s1 died: exit status 1)");
             let cause = cause_of_run(Some(&run), Path::new("a.txt"), &stderr).expect("it says why");
@@ -229,39 +233,21 @@ mod tests {
         assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt:0: invalid: c2 read 1");
     }
 
-    fn outcome() -> ScriptOutcome {
-        let (findings, stopped, unanswered) = (Vec::new(), None, None);
-        ScriptOutcome {
-            verdict: Verdict::Failed,
-            findings,
-            stopped,
-            stop_reason: None,
-            unanswered,
-            unjudged_promise: None,
-            gaps: Vec::new(),
-            storm: None,
-            server_messages: 0,
-            tested_services: [].into(),
-            depends_on_revision: false,
-            uses_real_time: false,
-            unacknowledged_workloads: 0,
-        }
-    }
-
     #[test]
     fn what_stopped_a_run_comes_before_findings_and_these_before_unanswered_operations() {
         let evidence = vec!["state".to_owned()];
         let finding = ScriptFinding { line: 4, text: "f".to_owned(), evidence, ..ScriptFinding::default() };
         let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
-        let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..outcome() };
+        let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..ScriptOutcome::default() };
         let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };
         let hangs = "s1: it did not end its answer within 5 s\n  the last lines of its log:\n  | ready";
-        let stopped = ScriptOutcome { stopped: Some(hangs.to_owned()), ..failed.clone() };
+        let stopped =
+            ScriptOutcome { stopped: Some(hangs.to_owned()), stop_log: vec!["ready".to_owned()], ..failed.clone() };
         for (run, expected) in [
             (Some(stopped), Some("error: s1: it did not end its answer within 5 s")),
             (Some(failed), Some("a.txt:4: f")),
             (Some(unanswered), Some("unanswered: 1 operation got no response; it is at a.txt:2")),
-            (Some(outcome()), None),
+            (Some(ScriptOutcome::default()), None),
             (None, Some("error: unknown command")),
         ] {
             let cause = cause_of_run(run.as_ref(), Path::new("a.txt"), "warning: w\nerror: unknown command\n");

@@ -54,5 +54,6 @@ pub use outcome::UNANSWERED;
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
+pub use run::Suite;
 pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
-pub use suite::{Suite, test};
+pub use suite::test;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
+use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
@@ -19,9 +20,12 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_sim::experiment::ScriptOutcome;
 
 use crate::case::{Case, TRANSCRIPT};
+use crate::discovery::ScriptSelection;
+use crate::earlier_rules::EarlierRules;
 use crate::folder::golden_files;
+use crate::header::GoldenKind;
 use crate::message_count::TypeCounts;
-use crate::mode::CI_VARIABLES;
+use crate::mode::{CI_VARIABLES, Mode};
 use crate::wall_time::{WallTime, now};
 
 /// The files that a run writes beside its snapshots, each named as its option of `master run`.
@@ -51,17 +55,35 @@ pub(super) struct RunResult {
 /// The content of golden files by file name. `None` if a file is too long to be kept.
 pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
 
-/// Starts runs of scripts, and waits for their ends.
-#[derive(Clone, Debug)]
-pub(super) struct RunStarter {
+/// The scripts to test, and how.
+pub struct Suite {
+    /// Which scripts.
+    pub selection: ScriptSelection,
     /// The path of the program `master`.
-    pub(super) program: PathBuf,
-    /// Further arguments of `master run`.
-    pub(super) options: Vec<String>,
+    pub program: PathBuf,
+    /// How many scripts are run at once.
+    pub jobs: NonZeroUsize,
+    /// How often each script is run. Its runs must be equal.
+    pub repeat: NonZeroU32,
+    /// Whether golden files are compared or written.
+    pub mode: Mode,
+    /// Whether golden files of earlier releases pass.
+    pub earlier_rules: EarlierRules,
+    /// What newly accepted golden files contain. Without a choice this is usually the transcript.
+    pub new_goldens: Option<GoldenKind>,
+    /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
+    pub run_options: Vec<String>,
+    /// The step limit for the replay from which an HTML report is made.
+    pub step_limit_seconds: u64,
+}
+
+/// Starts runs of scripts, and waits for their ends.
+pub(super) struct RunStarter<'a> {
+    pub(super) suite: &'a Suite,
     pub(super) processes: ChildProcesses,
 }
 
-impl RunStarter {
+impl RunStarter<'_> {
     /// Runs a script to its end. Its files are written below `temporary`, and only its record stays there.
     ///
     /// # Errors
@@ -85,7 +107,7 @@ impl RunStarter {
     }
 
     fn command(&self, case: &Case, revision: Revision, output: &Path, record: &Path) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = Command::new(&self.suite.program);
         diagnostic_log::pass_to(&mut command);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
         // directory.
@@ -95,7 +117,7 @@ impl RunStarter {
         }
         command.arg("--record").arg(record);
         command.arg("--parent").arg(std::process::id().to_string());
-        command.args(&self.options);
+        command.args(&self.suite.run_options);
         command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
         if revision != Revision::Latest {
             command.args(["--revision", revision.name()]);

@@ -19,7 +19,7 @@ use crate::outcome::CaseOutcome;
 use crate::run::RunStarter;
 
 /// The most characters of the cause of a failure in the head of its page.
-const CAUSE_LETTERS: usize = 400;
+const CAUSE_CHARACTERS: usize = 400;
 
 /// Draws pages for the threads that run cases.
 #[derive(Debug, Default)]
@@ -33,12 +33,12 @@ impl PageDrawer {
     ///
     /// Cases finish in any order, so a few more than [`MAX_PAGES`] may be drawn. The first ones always are, and the
     /// report drops the others.
-    pub(super) fn draw(&self, starter: &RunStarter, position: usize, record: &Path, outcome: &CaseOutcome) -> RunPage {
+    pub fn draw(&self, starter: &RunStarter<'_>, position: usize, record: &Path, outcome: &CaseOutcome) -> RunPage {
         let case = &outcome.case;
         if self.add(position) >= MAX_PAGES {
             return Err(MissingPage::TooMany);
         }
-        let cause = beginning(&cause(outcome).unwrap_or_default().replace('\0', ""), CAUSE_LETTERS);
+        let cause = beginning(&cause(outcome).unwrap_or_default().replace('\0', ""), CAUSE_CHARACTERS);
         match show(starter, record, [format!("--title={}", case.name), format!("--failed-test={cause}")]) {
             Ok(page) if page.len() > MAX_PAGE_BYTES => Err(MissingPage::TooLarge),
             Ok(page) => Ok(page),
@@ -56,12 +56,12 @@ impl PageDrawer {
 }
 
 /// Returns the page of a record, or what went wrong as a predicate.
-fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<String, String> {
+fn show(starter: &RunStarter<'_>, record: &Path, options: [String; 2]) -> Result<String, String> {
     let file = record.with_extension("html");
-    let mut command = Command::new(&starter.program);
+    let mut command = Command::new(&starter.suite.program);
     command.arg("show").arg(record).arg("--html").arg(&file).args(options);
     // The record is replayed, so programs of the user's need as much time for a step as in the run.
-    command.args(starter.options.iter().skip_while(|argument| *argument != "--step-limit").take(2));
+    command.arg("--step-limit").arg(starter.suite.step_limit_seconds.to_string());
     diagnostic_log::pass_to(&mut command);
     let (end, _, stderr) =
         starter.processes.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;

@@ -4,7 +4,6 @@
 //! runner is interrupted, it asks every run to exit, and kills those that are still there after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
@@ -19,37 +18,13 @@ use splitbrain_sim::cluster::Interruption;
 
 use crate::case::Case;
 use crate::case_runner::{CaseRunner, Progress};
-use crate::discovery::{ScriptSelection, discover};
-use crate::earlier_rules::EarlierRules;
+use crate::discovery::discover;
 use crate::folder::unreferenced;
-use crate::header::GoldenKind;
-use crate::mode::Mode;
 use crate::outcome::CaseStatus;
 use crate::report::Reporters;
-use crate::run::RunStarter;
+use crate::run::{RunStarter, Suite};
 use crate::run_page::PageDrawer;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
-
-/// The scripts to test, and how.
-#[derive(Clone, Debug)]
-pub struct Suite {
-    /// Which scripts.
-    pub selection: ScriptSelection,
-    /// The path of the program `master`.
-    pub program: PathBuf,
-    /// How many scripts are run at once.
-    pub jobs: NonZeroUsize,
-    /// How often each script is run. Its runs must be equal.
-    pub repeat: NonZeroU32,
-    /// Whether golden files are compared or written.
-    pub mode: Mode,
-    /// Whether golden files of earlier releases pass.
-    pub earlier_rules: EarlierRules,
-    /// What newly accepted golden files contain. Without a choice this is usually the transcript.
-    pub new_goldens: Option<GoldenKind>,
-    /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
-    pub run_options: Vec<String>,
-}
 
 /// The totals of a suite.
 #[derive(Clone, Debug, Default)]
@@ -112,22 +87,14 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     }
     let start = now();
     reports.begin(&found.cases)?;
-    let starter = RunStarter {
-        program: suite.program.clone(),
-        options: suite.run_options.clone(),
-        processes: ChildProcesses::default(),
-    };
+    let starter = RunStarter { suite, processes: ChildProcesses::default() };
     let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
     let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
     let pages = reports.need_pages().then(PageDrawer::default);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
-            selection: &suite.selection,
+            suite,
             starter: &starter,
-            mode: suite.mode,
-            earlier_rules: suite.earlier_rules,
-            new_goldens: suite.new_goldens,
-            repeat: suite.repeat,
             temporary: temporary.path(),
             kept: kept.as_ref(),
             pages: pages.as_ref(),

@@ -55,7 +55,7 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramE
         return format!("{node} logged {exception}, and {effect}");
     }
     if is_stop {
-        return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline), outcome.stop_reason);
+        return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline), outcome);
     }
     if let Some(cause) = outcome.findings.first().and_then(|finding| finding.cause.clone()) {
         return cause;
@@ -94,17 +94,19 @@ fn log_lines(finding: &ScriptFinding) -> impl Iterator<Item = &str> {
 
 /// Returns the first line of the reason why a run was stopped. Of a node that died the last line of its log follows,
 /// which has what a shell or a runtime says.
-fn stop_in_words(reason: &str, kind: Option<StopReason>) -> String {
+fn stop_in_words(reason: &str, outcome: &ScriptOutcome) -> String {
     let first = reason.lines().next().unwrap_or_default().to_owned();
     let remedy = REMEDIES.iter().find(|(symptom, _)| reason.contains(symptom));
     if let Some((_, remedy)) = remedy {
         return format!("{first}; {remedy}");
     }
-    let last_words = reason.lines().filter_map(|line| line.strip_prefix("  | ")).rfind(|line| !line.trim().is_empty());
-    match last_words.filter(|words| kind.is_some_and(StopReason::is_death) && !first.contains(words.trim())) {
-        Some(words) => format!("{first}; last log line: {}", words.trim()),
-        None => first,
+    if outcome.stop_reason.is_some_and(StopReason::is_death)
+        && let Some(last) = outcome.stop_log.iter().map(|line| line.trim()).rfind(|line| !line.is_empty())
+        && !first.contains(last)
+    {
+        return format!("{first}; last log line: {last}");
     }
+    first
 }
 
 /// An exception that a node has written.

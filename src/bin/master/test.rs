@@ -53,6 +53,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         mode,
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
+        step_limit_seconds: arguments.limits.step,
         run_options: strict.into_iter().chain(deny_warnings).chain(limit_options(&arguments.limits)).collect(),
     }
 }

@@ -91,7 +91,7 @@ pub struct RunOptions {
 }
 
 /// The result of a run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptOutcome {
     /// How the run ended, if warnings are allowed.
     pub verdict: Verdict,
@@ -102,6 +102,8 @@ pub struct ScriptOutcome {
     pub stopped: Option<String>,
     /// Why the run stopped before its end, as data.
     pub stop_reason: Option<StopReason>,
+    /// The last lines in the log of the node that has stopped the run. `stopped` quotes them.
+    pub stop_log: Vec<String>,
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
     /// if the run stopped before its end. They do not change the verdict.
     pub unanswered: Option<UnansweredOperations>,
@@ -491,6 +493,7 @@ impl Runner {
             verdict: self.verdict(),
             findings: self.experiment.reports.findings.clone(),
             stopped: None,
+            stop_log: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,
@@ -509,6 +512,9 @@ impl Runner {
             }
             Err(error) => {
                 outcome.stopped = Some(self.explain(&error));
+                if let RunError::Node(failure) = &error {
+                    outcome.stop_log.clone_from(&failure.stderr);
+                }
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
                 let _ = self.record_stop(&error);
