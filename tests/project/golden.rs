@@ -47,7 +47,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
         step_limit_seconds: limits::STEP_WALL_SECONDS,
     };
     let text = Memory::default();
-    let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone())))]);
+    let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone()), usize::MAX))]);
     let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
 }

@@ -16,8 +16,8 @@ use crate::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::discovery::ScriptSelection;
 use crate::divergence::{Divergence, RunPair};
 use crate::earlier_rules::{ComparedRun, EarlierRules};
-use crate::evidence::RunEvidence;
-use crate::folder::{LockedGolden, golden_files, interrupted};
+use crate::evidence::{RunEvidence, ends_of_logs};
+use crate::folder::{LockedGolden, golden_files, interrupted, remove};
 use crate::header::GoldenKind;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
@@ -96,7 +96,7 @@ impl CaseRunner<'_> {
         let record = if records.is_about_repeated { differing.unwrap_or(first) } else { first };
         if outcome.status.needs_evidence() {
             outcome.evidence.page = self.pages.map(|pages| pages.draw(self.starter, position, record, outcome));
-            outcome.evidence.add_logs(record, &outcome.stderr);
+            outcome.evidence.logs = ends_of_logs(record, &outcome.stderr);
         }
         // An interruption may have come during the drawing, and then no report would name a kept record.
         if self.starter.processes.is_shutting_down() {
@@ -165,14 +165,12 @@ impl CaseRunner<'_> {
             let path = outcome.case.golden.join(TRANSCRIPT);
             outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
         }
-        if outcome.status != CaseStatus::Passed {
+        if outcome.status == CaseStatus::Passed {
+            self.compare_files(outcome, &files)?;
+        } else {
             outcome.stderr = stderr_of_script(&first);
             outcome.findings.extend(problem_of_end(&outcome.case.script, first.end));
-        }
-        // A run that did not pass is compared too, because the differences may explain its failure.
-        match outcome.status {
-            CaseStatus::Passed => self.compare_files(outcome, &files)?,
-            _ => self.add_differences(outcome, &files)?,
+            self.add_differences(outcome, &files)?;
         }
         if self.suite.mode == Mode::Compare {
             self.try_earlier_revisions(outcome, &first, &files)?;
@@ -291,20 +289,18 @@ impl CaseRunner<'_> {
             }
             _ => CaseStatus::Differs,
         };
-        match self.suite.mode {
-            Mode::Accept(_) if outcome.status != CaseStatus::Failed => self.accept(outcome, &findings, files),
-            Mode::Accept(_) | Mode::Compare => {
-                if outcome.status != CaseStatus::Failed {
-                    // `master test` and not `master run`, because the run itself would pass.
-                    outcome.repeat = self.command(&outcome.case).to_string();
-                    let must_be_edited = |finding: &Finding| matches!(&finding.what, FindingKind::Fault(fault) if fault.must_be_edited());
-                    let accept = || self.command(&outcome.case).literal("--accept").to_string();
-                    outcome.accept = (!findings.iter().any(must_be_edited)).then(accept);
-                }
-                outcome.findings.extend(findings);
-                Ok(())
+        if outcome.status != CaseStatus::Failed {
+            if let Mode::Accept(_) = self.suite.mode {
+                return self.accept(outcome, &findings, files);
+            }
+            // `master test` and not `master run`, because the run itself would pass.
+            outcome.repeat = self.command(&outcome.case).to_string();
+            if !findings.iter().any(|one| matches!(&one.what, FindingKind::Fault(fault) if fault.must_be_edited())) {
+                outcome.accept = Some(self.command(&outcome.case).literal("--accept").to_string());
             }
         }
+        outcome.findings.extend(findings);
+        Ok(())
     }
 
     /// Writes and removes golden files until they match the output of this run.
@@ -320,7 +316,7 @@ impl CaseRunner<'_> {
                 // The script no longer makes this snapshot.
                 None => match expect_own(name, &read(path)?.unwrap_or_default()) {
                     Ok(()) => {
-                        folder.remove(name)?;
+                        remove(path)?;
                         FindingKind::Removed
                     }
                     Err(fault) => {
@@ -356,8 +352,7 @@ impl CaseRunner<'_> {
         if is_told.recv().is_ok() {
             return Ok(());
         }
-        let attempt = || format!("accept {}", outcome.case.golden.display());
-        Err(SystemError::while_trying(attempt)(interrupted()))
+        Err(SystemError { attempt: format!("accept {}", outcome.case.golden.display()), source: interrupted() })
     }
 
     /// Returns the `master test` command line that runs the case again.
@@ -448,15 +443,10 @@ fn findings(case: &Case, files: &GoldenFiles) -> Result<Vec<Finding>, SystemErro
     let (transcript, snapshots): (Vec<_>, Vec<_>) = files.iter().partition(|(name, _)| *name == TRANSCRIPT);
     for (name, bytes) in transcript.into_iter().chain(snapshots) {
         let path = case.golden.join(name);
-        let found = match text(bytes) {
-            Ok(found) => found,
-            Err(words) => {
-                findings.push(problem(&path, words.to_owned()));
-                continue;
-            }
-        };
-        let mismatch = compare(read(&path)?.as_deref(), found);
-        findings.extend(mismatch.map(|what| Finding { path, what }));
+        match text(bytes) {
+            Ok(found) => findings.extend(compare(read(&path)?.as_deref(), found).map(|what| Finding { path, what })),
+            Err(reason) => findings.push(problem(&path, reason.to_owned())),
+        }
     }
     let made = |name: &String| files.contains_key(name);
     let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !made(name));

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_core::base::{ShellCommand, counted};
 use splitbrain_core::wording::log_in_words;
 use splitbrain_process::last_lines;
-use splitbrain_record::{KeptRecords, server_logs, show_command};
+use splitbrain_record::{KeptRecords, node_logs, show_command};
 
 use crate::divergence::Divergence;
 
@@ -39,11 +39,6 @@ pub struct RunEvidence {
 }
 
 impl RunEvidence {
-    /// Reads the logs in the record of a run. `stderr` is what the run said itself.
-    pub(super) fn add_logs(&mut self, record: &Path, stderr: &str) {
-        self.logs = ends_of_logs(record, stderr);
-    }
-
     /// Keeps the record of a run.
     pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
         match kept.make_room_for(record).and_then(|()| kept.take(record)) {
@@ -65,12 +60,15 @@ impl RunEvidence {
     }
 
     /// Returns the commands that show the kept records, each with its label.
-    pub(super) fn show_commands(&self) -> impl Iterator<Item = (&'static str, String)> {
+    pub(super) fn show_commands(&self) -> Vec<LabelledCommand> {
         let both = |[one, other]: &[PathBuf; 2]| ShellCommand::new("master show").path(one).path(other).to_string();
         let compare = self.records.as_ref().map(|records| ("compare", both(records)));
-        self.show.clone().map(|show| ("show", show)).into_iter().chain(compare)
+        self.show.clone().map(|show| ("show", show)).into_iter().chain(compare).collect()
     }
 }
+
+/// A label such as `repeat`, and a command line.
+pub(super) type LabelledCommand = (&'static str, String);
 
 /// The page of a run, or the reason why there is none.
 pub type RunPage = Result<String, MissingPage>;
@@ -90,8 +88,8 @@ pub enum MissingPage {
 }
 
 /// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.
-fn ends_of_logs(record: &Path, stderr: &str) -> String {
-    let logs = server_logs(record).into_iter().map(|(server, log)| {
+pub(super) fn ends_of_logs(record: &Path, stderr: &str) -> String {
+    let logs = node_logs(record).into_iter().filter(|(node, _)| node.is_server()).map(|(server, log)| {
         let lines = last_lines(&log, 0);
         (server, lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
     });

@@ -29,12 +29,7 @@ pub(super) fn golden_files(folder: &Path) -> Result<BTreeSet<String>, SystemErro
         let path = folder.join(name);
         !name.starts_with('.') && path.extension().is_some_and(|ending| ending == GOLDEN_ENDING) && !path.is_dir()
     };
-    Ok(names(folder)?.into_iter().filter(is_golden).collect())
-}
-
-/// Returns the names of everything in a directory, which may be absent.
-fn names(folder: &Path) -> Result<Vec<String>, SystemError> {
-    Ok(entries(folder)?.iter().map(|path| name_of(path)).collect())
+    Ok(entries(folder)?.iter().map(|path| name_of(path)).filter(is_golden).collect())
 }
 
 /// Returns the paths of everything in a directory, which may be absent.
@@ -67,8 +62,8 @@ impl<'a> LockedGolden<'a> {
     pub(super) fn acquire(folder: &'a Path, processes: &ChildProcesses) -> Result<Self, SystemError> {
         let lock = lock(folder, processes)
             .map_err(SystemError::while_trying(|| format!("create and lock the directory {}", folder.display())))?;
-        for name in names(folder)?.iter().filter(|name| is_partial_golden(name)) {
-            remove(&folder.join(name))?;
+        for path in entries(folder)?.iter().filter(|path| is_partial_golden(&name_of(path))) {
+            remove(path)?;
         }
         Ok(Self { folder, _lock: lock })
     }
@@ -79,14 +74,6 @@ impl<'a> LockedGolden<'a> {
     /// If the file cannot be written.
     pub(super) fn write(&self, name: &str, text: &str) -> Result<(), SystemError> {
         write_whole(&self.folder.join(name), text)
-    }
-
-    /// Removes a file.
-    ///
-    /// # Errors
-    /// If the file cannot be removed.
-    pub(super) fn remove(&self, name: &str) -> Result<(), SystemError> {
-        remove(&self.folder.join(name))
     }
 }
 
@@ -131,7 +118,7 @@ fn is_partial_golden(name: &str) -> bool {
     golden.is_some_and(|(golden, _)| Path::new(golden).extension().is_some_and(|ending| ending == GOLDEN_ENDING))
 }
 
-fn remove(path: &Path) -> Result<(), SystemError> {
+pub(super) fn remove(path: &Path) -> Result<(), SystemError> {
     fs::remove_file(path).map_err(SystemError::while_trying(|| format!("remove {}", path.display())))
 }
 

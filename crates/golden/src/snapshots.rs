@@ -88,7 +88,8 @@ pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec
 /// If a golden file cannot be read, or is malformed.
 pub fn first_difference_from(
     folder: &Path,
-    [transcript, printed]: [&str; 2],
+    transcript: &str,
+    printed: &str,
     snapshots: &TakenSnapshots,
 ) -> Result<Option<String>, SystemError> {
     let path = folder.join(TRANSCRIPT);

@@ -42,31 +42,19 @@ pub struct Summary {
     pub left_out: Vec<PathBuf>,
     /// The wall time of the suite.
     pub wall: WallTime,
-    /// Whether the suite ran to its end.
-    pub end: SuiteEnd,
-}
-
-/// Whether a suite ran to its end.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum SuiteEnd {
-    /// Every script was run.
-    #[default]
-    Complete,
-    /// The runner was interrupted.
-    Interrupted,
+    /// Whether a signal has ended the suite early.
+    pub is_interrupted: bool,
 }
 
 impl Summary {
     /// Returns the verdict that decides the exit code: the worst verdict of all cases.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        match self.end {
-            SuiteEnd::Interrupted => Verdict::Interrupted,
-            SuiteEnd::Complete => {
-                let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
-                self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max)
-            }
+        if self.is_interrupted {
+            return Verdict::Interrupted;
         }
+        let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
+        self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max)
     }
 }
 
@@ -81,10 +69,7 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
         format!("create a directory for snapshots in {}", std::env::temp_dir().display())
     }))?;
     let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
-    let kept = KeptRecords::of_user()?;
-    if let Some(kept) = &kept {
-        kept.make_room();
-    }
+    let kept = KeptRecords::open()?;
     let start = now();
     reports.begin(&found.cases)?;
     let starter = RunStarter { suite, processes: ChildProcesses::default() };
@@ -106,10 +91,13 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
             worker.send(Progress::Finished(position, Box::new(runner.run(case, position))));
         }
     };
-    let mut reporter = OrderedReporter { processes: &starter.processes, interruption, reports, summary: &mut summary };
-    workers::run(&found.cases, suite.jobs, work, |progress| reporter.report(&progress))?;
+    workers::run(&found.cases, suite.jobs, work, |progress| {
+        // The worker threads are joined before an error is returned, so their runs have to end.
+        report_in_order(&progress, &starter.processes, interruption, reports, &mut summary)
+            .inspect_err(|_| starter.processes.shut_down(ShutdownStage::Terminating))
+    })?;
     if interruption.happened() {
-        summary.end = SuiteEnd::Interrupted;
+        summary.is_interrupted = true;
     } else if let Some(goldens) = &found.goldens {
         summary.unreferenced = unreferenced(&suite.selection.scripts, &suite.selection.snapshots, goldens)?;
     }
@@ -120,59 +108,47 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
 }
 
 /// Reports outcomes in the order of the cases, whatever order they finish in.
-struct OrderedReporter<'a> {
-    processes: &'a ChildProcesses,
-    interruption: &'a Interruption,
-    reports: &'a mut Reporters,
-    summary: &'a mut Summary,
-}
-
-impl OrderedReporter<'_> {
-    fn report(&mut self, progress: &Receiver<Progress>) -> Result<(), SystemError> {
-        let result = self.report_in_order(progress);
-        if result.is_err() {
-            // The worker threads are joined before the error is returned, so that their runs have to end.
-            self.processes.shut_down(ShutdownStage::Terminating);
+fn report_in_order(
+    progress: &Receiver<Progress>,
+    processes: &ChildProcesses,
+    interruption: &Interruption,
+    reports: &mut Reporters,
+    summary: &mut Summary,
+) -> Result<(), SystemError> {
+    let mut waiting = BTreeMap::new();
+    let mut next = 0;
+    let mut terminated: Option<Instant> = None;
+    loop {
+        match progress.recv_timeout(POLL_INTERVAL) {
+            // A run that was asked to exit has an incomplete transcript.
+            Ok(_) if interruption.happened() => {}
+            Ok(Progress::Accepts(outcome, answer)) => {
+                reports.each(|report| report.accepts(&outcome))?;
+                // The send fails if the worker thread has panicked. The panic is reported when the thread is
+                // joined.
+                let _ = answer.send(());
+            }
+            Ok(Progress::Finished(position, outcome)) => {
+                reports.finished(&outcome);
+                waiting.insert(position, outcome);
+            }
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
-        result
-    }
-
-    fn report_in_order(&mut self, progress: &Receiver<Progress>) -> Result<(), SystemError> {
-        let mut waiting = BTreeMap::new();
-        let mut next = 0;
-        let mut terminated: Option<Instant> = None;
-        loop {
-            match progress.recv_timeout(POLL_INTERVAL) {
-                // A run that was asked to exit has an incomplete transcript.
-                Ok(_) if self.interruption.happened() => {}
-                Ok(Progress::Accepts(outcome, answer)) => {
-                    self.reports.accepts(&outcome)?;
-                    // The send fails if the worker thread has panicked. The panic is reported when the thread is
-                    // joined.
-                    let _ = answer.send(());
-                }
-                Ok(Progress::Finished(position, outcome)) => {
-                    self.reports.finished(&outcome);
-                    waiting.insert(position, outcome);
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        // A finished outcome waits until all cases before it have been reported.
+        while let Some(outcome) = waiting.remove(&next) {
+            next += 1;
+            *summary.counts.entry(outcome.status).or_default() += 1;
+            reports.each(|report| report.outcome(&outcome))?;
+        }
+        match terminated {
+            None if interruption.happened() => {
+                processes.shut_down(ShutdownStage::Terminating);
+                terminated = Some(now());
             }
-            // A finished outcome waits until all cases before it have been reported.
-            while let Some(outcome) = waiting.remove(&next) {
-                next += 1;
-                *self.summary.counts.entry(outcome.status).or_default() += 1;
-                self.reports.outcome(&outcome)?;
-            }
-            match terminated {
-                None if self.interruption.happened() => {
-                    self.processes.shut_down(ShutdownStage::Terminating);
-                    terminated = Some(now());
-                }
-                // Runs that are started after this are killed too, see `ChildProcesses::add`.
-                Some(since) if since.elapsed() >= EXIT_TIMEOUT => self.processes.shut_down(ShutdownStage::Killed),
-                None | Some(_) => {}
-            }
+            // Runs that are started after this are killed too, see `ChildProcesses::add`.
+            Some(since) if since.elapsed() >= EXIT_TIMEOUT => processes.shut_down(ShutdownStage::Killed),
+            None | Some(_) => {}
         }
     }
 }

@@ -306,7 +306,7 @@ impl<'j> GradedRun<'j> {
             Verdict::Passed => {
                 let Some(golden) = &self.script.golden else { return Ok(RunGrade::Passed) };
                 let difference =
-                    first_difference_from(golden, [&self.transcript.text(), &self.printed.text()], &self.snapshots)?;
+                    first_difference_from(golden, &self.transcript.text(), &self.printed.text(), &self.snapshots)?;
                 Ok(difference.map_or(RunGrade::Passed, |difference| failed(&difference)))
             }
             Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {

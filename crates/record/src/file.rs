@@ -110,9 +110,7 @@ impl Contents {
         self.file.flush()?;
         Ok(self.omitted == 0)
     }
-}
 
-impl Contents {
     /// Drops the lines in `before`, except those of a trace that are kept.
     fn drop_before(&mut self) {
         let (kind, faults) = (Finder::new(r#","kind":""#), Finder::new(r#","faults":[{"command":"#));

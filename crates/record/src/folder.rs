@@ -192,12 +192,6 @@ pub(super) fn node_folders(path: &Path) -> Result<Vec<PathBuf>, SystemError> {
     Ok(names.map(|name| nodes.join(name)).filter(|node| is_folder(node)).collect())
 }
 
-/// Returns the logs of the servers in a record, in the order of their names.
-#[must_use]
-pub fn server_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
-    node_logs(record).into_iter().filter(|(name, _)| name.is_server()).collect()
-}
-
 /// Returns the logs of all nodes in a record.
 #[must_use]
 pub fn node_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {

@@ -34,7 +34,7 @@ const LOG_END: u64 = 1024 * 1024;
 pub struct KeptRecords {
     folder: PathBuf,
     /// The size of all records together, in bytes.
-    most_bytes: u64,
+    max_bytes: u64,
     age_seconds: i64,
 }
 
@@ -49,13 +49,18 @@ struct Entry {
 type FileTime = (i64, i64);
 
 impl KeptRecords {
-    /// Returns the user's records in the directory for temporary files, or `None` if none are kept.
+    /// Returns the user's records in the directory for temporary files, or `None` if none are kept. Removes old
+    /// ones if the disk is nearly full, so that they do not make the next run fail.
     ///
     /// # Errors
     /// A limit in the environment is no whole number.
-    pub fn of_user() -> Result<Option<Self>, ToolError> {
+    pub fn open() -> Result<Option<Self>, ToolError> {
         let value_of = |variable| std::env::var_os(variable).map(|value| value.to_string_lossy().into_owned());
-        Self::below(&std::env::temp_dir(), value_of)
+        let Some(records) = Self::below(&std::env::temp_dir(), value_of)? else { return Ok(None) };
+        if free_bytes(&records.folder).is_some_and(|free| free < records.max_bytes) {
+            records.remove_old(0, None);
+        }
+        Ok(Some(records))
     }
 
     pub(super) fn below(
@@ -68,18 +73,11 @@ impl KeptRecords {
                 ToolError::usage(format!("invalid value `{value}` for the environment variable {variable}: {why}"))
             }),
         };
-        let most_bytes = number(MEGABYTES_VARIABLE, KEPT_MEGABYTES)? * MEGABYTE;
+        let max_bytes = number(MEGABYTES_VARIABLE, KEPT_MEGABYTES)? * MEGABYTE;
         let age_seconds = number(DAYS_VARIABLE, KEPT_DAYS)?.cast_signed() * DAY_SECONDS;
         let user = rustix::process::geteuid().as_raw();
         let folder = temporary.join(format!("splitbrain-failed-{user}"));
-        Ok((most_bytes > 0).then_some(Self { folder, most_bytes, age_seconds }))
-    }
-
-    /// Removes old records if the disk is nearly full, so that they do not make the next run fail.
-    pub fn make_room(&self) {
-        if free_bytes(&self.folder).is_some_and(|free| free < self.most_bytes) {
-            self.remove_old(0, None);
-        }
+        Ok((max_bytes > 0).then_some(Self { folder, max_bytes, age_seconds }))
     }
 
     /// Makes a record small enough to be kept, and removes old ones for it.
@@ -96,7 +94,8 @@ impl KeptRecords {
     /// # Errors
     /// A record is too large, or the file system fails.
     pub fn take_both(&self, [one, other]: [&Path; 2]) -> Result<[PathBuf; 2], SystemError> {
-        [one, other].into_iter().try_for_each(|record| self.make_room_for_one_of(record, 2))?;
+        self.make_room_for_one_of(one, 2)?;
+        self.make_room_for_one_of(other, 2)?;
         Ok([self.take(one)?, self.take(other)?])
     }
 
@@ -182,7 +181,7 @@ impl KeptRecords {
     /// Returns how many bytes all records may have, if they have `taken` now: half of what would be free without them.
     fn room(&self, taken: u64) -> u64 {
         let free = free_bytes(&self.folder).unwrap_or(u64::MAX / 2);
-        self.most_bytes.min(free.saturating_add(taken) / 2)
+        self.max_bytes.min(free.saturating_add(taken) / 2)
     }
 
     fn entries(&self) -> Vec<Entry> {

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
-pub use folder::{HISTORY, RecordDestination, TRACE, command_outputs, node_log, node_logs, saved_files, server_logs};
+pub use folder::{HISTORY, RecordDestination, TRACE, command_outputs, node_log, node_logs, saved_files};
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
@@ -80,10 +80,7 @@ impl RunRecord {
             RecordDestination::Absent(_) | RecordDestination::Replaced(_) => u64::MAX,
         };
         let is_temporary = matches!(place, RecordDestination::Temporary { .. });
-        let kept = if is_temporary { KeptRecords::of_user()? } else { None };
-        if let Some(kept) = &kept {
-            kept.make_room();
-        }
+        let kept = if is_temporary { KeptRecords::open()? } else { None };
         let (folder, temporary) = folder::prepare(place)?;
         folder::make(&folder.join(folder::NODES))?;
         fixed_modes::reset_directory(&folder.join(folder::NODES));

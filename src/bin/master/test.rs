@@ -66,10 +66,10 @@ fn reports(arguments: &TestArguments) -> Result<Reporters, Failure> {
     };
     let out = Sink::new("standard output", AutoStream::new(io::stdout(), choice));
     let width = terminal_width(&io::stdout()).unwrap_or(usize::MAX);
-    let human = Box::new(HumanReporter::new(out.clone()).with_width(width));
+    let human = Box::new(HumanReporter::new(out.clone(), width));
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
         Format::Human => vec![human],
-        Format::Json => vec![Box::new(JsonReporter::new(out))],
+        Format::Json => vec![Box::new(JsonReporter { out })],
         Format::Github => vec![human, Box::new(WorkflowReporter::new(out))],
     };
     if let Some(path) = &arguments.junit {

@@ -225,11 +225,12 @@ impl RunPair<'_> {
             bytes.extend(output::first_difference([&one, &other])?.map(|offset| (node, offset)));
         }
         let [one, other] = self.records.map(|record| timeline::writers(record, &bytes));
-        let difference = |((node, offset), writers): ((NodeName, u64), (Option<Position>, Option<Position>))| {
-            let position = writers.0.into_iter().chain(writers.1).min_by_key(|position| (position.at, position.event));
-            LogDifference { node, offset, position }
-        };
-        let mut differences: Vec<_> = bytes.into_iter().zip(one?.into_iter().zip(other?)).map(difference).collect();
+        let (one, other) = (one?, other?);
+        let mut differences = Vec::new();
+        for (index, (node, offset)) in bytes.into_iter().enumerate() {
+            let position = one[index].iter().chain(&other[index]).min_by_key(|step| (step.at, step.event)).cloned();
+            differences.push(LogDifference { node, offset, position });
+        }
         differences.sort_by_key(LogDifference::event);
         Ok(differences)
     }
@@ -249,7 +250,8 @@ impl RunPair<'_> {
             let when =
                 start.as_ref().map(|start| format!("; the command starts {}", self.when(start))).unwrap_or_default();
             let sentence = format!("the output of a command on {node} differs ({}){when}", file.display());
-            let rows = self.rows(&[Excerpt::of_file(&one, offset)?, Excerpt::of_file(&other, offset)?]);
+            let rows =
+                self.rows(&[Excerpt::read(&one, offset, Some(offset))?, Excerpt::read(&other, offset, Some(offset))?]);
             return Ok(Some((Origin::new(Source::Command, Some(node), start.as_ref()), Section { sentence, rows })));
         }
         Ok(None)

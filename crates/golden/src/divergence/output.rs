@@ -93,12 +93,8 @@ impl Excerpt {
         Ok(excerpt)
     }
 
-    /// Returns the lines of a file around its first differing byte.
-    pub(super) fn of_file(path: &Path, difference: u64) -> io::Result<Self> {
-        Self::read(path, difference, Some(difference))
-    }
-
-    fn read(path: &Path, focus: u64, difference: Option<u64>) -> io::Result<Self> {
+    /// Returns the lines of a file around the byte `focus`.
+    pub(super) fn read(path: &Path, focus: u64, difference: Option<u64>) -> io::Result<Self> {
         let (start, mut window) = (focus.saturating_sub(WINDOW_BYTES), Vec::new());
         let mut length = 0;
         if let Some(mut file) = open(path)? {
@@ -158,7 +154,7 @@ mod tests {
             std::fs::write(path, bytes).unwrap();
         }
         let offset = first_difference([&paths[0], &paths[1]]).unwrap()?;
-        let rows = |path: &Path| Excerpt::of_file(path, offset).unwrap().rows(DiffSide::Found);
+        let rows = |path: &Path| Excerpt::read(path, offset, Some(offset)).unwrap().rows(DiffSide::Found);
         Some(paths.map(|path| rows(&path).into_iter().map(|(_, row)| row).collect()))
     }
 

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::BufReader;
-use std::ops::ControlFlow;
 use std::path::Path;
 
 use serde::Deserialize;
@@ -53,8 +52,8 @@ pub(super) fn open_trace(record: &Path) -> Result<SavedTrace<BufReader<File>>, T
     SavedTrace::new(BufReader::new(File::open(record.join(TRACE))?))
 }
 
-/// Visits events until `visit` breaks. The last line of a run that was killed may be incomplete, and is skipped.
-fn scan(record: &Path, mut visit: impl FnMut(&Position, &Head<'_>) -> ControlFlow<()>) -> Result<Position, TraceError> {
+/// Visits events until `is_last` holds. The last line of a run that was killed may be incomplete, and is skipped.
+fn scan(record: &Path, mut is_last: impl FnMut(&Position, &Head<'_>) -> bool) -> Result<Position, TraceError> {
     let (mut trace, mut position) = (open_trace(record)?, Position::default());
     while let Some(line) = trace.next_line()? {
         let Ok(head) = serde_json::from_str::<Head<'_>>(line) else { continue };
@@ -65,7 +64,7 @@ fn scan(record: &Path, mut visit: impl FnMut(&Position, &Head<'_>) -> ControlFlo
             text.extend(chars.next().map(|_| '…'));
             position.command = Some(ScriptCommand { line, text, has_ended: false });
         }
-        if visit(&position, &head).is_break() {
+        if is_last(&position, &head) {
             break;
         }
         if let ("settled", Some(command)) = (head.kind, &mut position.command) {
@@ -75,12 +74,8 @@ fn scan(record: &Path, mut visit: impl FnMut(&Position, &Head<'_>) -> ControlFlo
     Ok(position)
 }
 
-fn break_if(is_done: bool) -> ControlFlow<()> {
-    if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-}
-
 pub(super) fn position_of_event(record: &Path, event: u64) -> Result<Position, TraceError> {
-    scan(record, |position, _| break_if(position.event >= event))
+    scan(record, |position, _| position.event >= event)
 }
 
 /// Returns the step that wrote each of these bytes of logs. What a process writes as it ends belongs to no step.
@@ -94,7 +89,7 @@ pub(super) fn writers(record: &Path, bytes: &[(NodeName, u64)]) -> Result<Vec<Op
                 }
             }
         }
-        break_if(writers.iter().all(Option::is_some))
+        writers.iter().all(Option::is_some)
     })?;
     Ok(writers)
 }
@@ -110,7 +105,7 @@ pub(super) fn log_length_at(record: &Path, node: NodeName, moment: &Position) ->
         {
             length = end;
         }
-        break_if(is_later)
+        is_later
     })?;
     Ok(length)
 }
@@ -124,7 +119,7 @@ pub(super) fn start_of_command(record: &Path, node: NodeName, number: u64) -> Re
     let mut is_found = false;
     let position = scan(record, |_, head| {
         is_found = head.node == Some(node) && head.line.is_some_and(starts_it);
-        break_if(is_found)
+        is_found
     })?;
     Ok(is_found.then_some(position))
 }

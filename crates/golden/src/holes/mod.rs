@@ -34,15 +34,14 @@ use crate::header::Header;
 pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, HoleFault> {
     let mut both = Vec::new();
     for placed in place(golden, found)? {
-        match placed {
-            PlacedLine::Comment(raw) => push_line(&mut both, DiffSide::Comment, raw),
-            PlacedLine::Kept(raw) => push_line(&mut both, DiffSide::Both, raw),
-            PlacedLine::Extra(line) => push_line(&mut both, DiffSide::Found, line),
-            PlacedLine::Missing { raw, remark } => {
-                push_line(&mut both, DiffSide::Golden, raw);
-                both.extend(remark.map(|text| DiffLine { side: DiffSide::Remark, text: format!(" {text}") }));
-            }
-        }
+        let (side, line, remark) = match placed {
+            PlacedLine::Comment(raw) => (DiffSide::Comment, raw, None),
+            PlacedLine::Kept(raw) => (DiffSide::Both, raw, None),
+            PlacedLine::Extra(line) => (DiffSide::Found, line, None),
+            PlacedLine::Missing { raw, remark } => (DiffSide::Golden, raw, remark),
+        };
+        push(&mut both, side, &format!("{line}\n"));
+        both.extend(remark.map(|text| DiffLine { side: DiffSide::Remark, text: format!(" {text}") }));
     }
     Ok(TextDiff::of(&both))
 }
@@ -68,10 +67,6 @@ pub(super) fn accepted(golden: &str, found: &str) -> Result<String, HoleFault> {
     let what =
         "cannot accept this run without losing wildcards; edit the golden file manually, or remove it".to_owned();
     Err(HoleFault { line: 1, what })
-}
-
-fn push_line(both: &mut Vec<DiffLine>, side: DiffSide, line: &str) {
-    push(both, side, &format!("{line}\n"));
 }
 
 #[cfg(test)]

@@ -37,13 +37,9 @@ impl Pattern {
     pub(super) fn read(line: &str) -> Result<Self, String> {
         let mut pieces = Vec::new();
         for part in parts(without_hash_escape(line)) {
-            match read_field(part)? {
-                Field::Text(text) => push_text(&mut pieces, &text),
-                Field::Hole(before, hole) => {
-                    push_text(&mut pieces, before);
-                    pieces.push(hole);
-                }
-            }
+            let (text, wildcard) = read_field(part)?;
+            push_text(&mut pieces, &text);
+            pieces.extend(wildcard);
         }
         Ok(Self(pieces))
     }
@@ -149,26 +145,19 @@ fn parts(line: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// A parsed field of a line.
-#[derive(Debug, PartialEq, Eq)]
-enum Field<'a> {
-    Text(String),
-    /// The text before a wildcard, and the wildcard.
-    Hole(&'a str, Piece),
-}
-
-fn read_field(field: &str) -> Result<Field<'_>, String> {
+/// Returns the literal text of a field, and the wildcard that follows it.
+fn read_field(field: &str) -> Result<(String, Option<Piece>), String> {
     let (before, behind) = field.split_at(field.rfind(SEPARATORS).map_or(0, |at| at + 1));
     // The whole field may be a wildcard, even if it contains a separator. Otherwise its end may be one.
     for (before, text) in [("", field), (before, behind)] {
         if let Some(hole) = read_hole(text)? {
-            return Ok(Field::Hole(before, hole));
+            return Ok((before.to_owned(), Some(hole)));
         }
         if is_escaped(text) {
-            return Ok(Field::Text(format!("{before}{}", &text[1..])));
+            return Ok((format!("{before}{}", &text[1..]), None));
         }
     }
-    Ok(Field::Text(field.to_owned()))
+    Ok((field.to_owned(), None))
 }
 
 fn read_hole(text: &str) -> Result<Option<Piece>, String> {
@@ -196,7 +185,7 @@ fn is_escaped(text: &str) -> bool {
 
 fn escaped_field(field: &str) -> String {
     // Most fields have no meaning beyond their text, and need no escape.
-    if read_field(field) == Ok(Field::Text(field.to_owned())) {
+    if read_field(field) == Ok((field.to_owned(), None)) {
         return field.to_owned();
     }
     let looks_like_hole = |text: &str| is_escaped(text) || read_hole(text) != Ok(None);

@@ -67,19 +67,14 @@ pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLin
     let first_lines = Header::of(golden).text.lines().count().max(1);
     placer.place_comments(template.raw.len().min(first_lines));
     let mut rest = steps.as_slice();
-    while let Some((step, behind)) = rest.split_first() {
-        let block = slot_of(*step).and_then(|slot| template.slots[slot].block);
+    while let Some(&step) = rest.first() {
+        let block = slot_of(step).and_then(|slot| template.slots[slot].block);
+        let length = block.map_or(1, |block| length_of_block(rest, &template.blocks[block]));
         match block {
-            None => {
-                placer.place_line(*step);
-                rest = behind;
-            }
-            Some(block) => {
-                let (of_block, behind) = rest.split_at(length_of_block(rest, &template.blocks[block]));
-                placer.place_block(block, of_block)?;
-                rest = behind;
-            }
+            Some(block) => placer.place_block(block, &rest[..length])?,
+            None => placer.place_line(step),
         }
+        rest = &rest[length..];
     }
     placer.place_comments(template.raw.len());
     Ok(placer.placed)

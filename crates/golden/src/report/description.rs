@@ -10,8 +10,9 @@ use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 
 use crate::difference::{DiffSide, visible_text};
 use crate::divergence::Section;
+use crate::evidence::LabelledCommand;
 use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
-use crate::suite::{SuiteEnd, Summary};
+use crate::suite::Summary;
 
 /// How many lines of standard error are shown, from its beginning and from its end.
 const STDERR_LINES_SHOWN: usize = 20;
@@ -58,12 +59,6 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     details
 }
 
-/// Returns the command that prints the causes of differing runs, with its label, if runs differ.
-pub(super) fn help_command(outcome: &CaseOutcome) -> Option<(&'static str, &'static str)> {
-    const HELP: &str = "master help manual virtual-time # see \"What is not deterministic\"";
-    outcome.evidence.divergence.as_ref().map(|_| ("help", HELP))
-}
-
 /// Replaces the lines in the middle of a long text by their number.
 fn without_middle(mut lines: Vec<String>) -> Vec<String> {
     let more = lines.len().saturating_sub(2 * STDERR_LINES_SHOWN);
@@ -74,10 +69,22 @@ fn without_middle(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Returns the commands that accept and repeat a case, each with its label.
-pub(super) fn commands(outcome: &CaseOutcome) -> impl Iterator<Item = (&'static str, &str)> {
-    let accept = outcome.accept.as_deref().map(|accept| ("accept", accept));
-    accept.into_iter().chain([("repeat", outcome.repeat.as_str())])
+/// Returns the commands that accept, repeat and explain a case, each with its label. `shows` follow the one that
+/// repeats it.
+pub(super) fn commands(outcome: &CaseOutcome, shows: &[LabelledCommand]) -> Vec<LabelledCommand> {
+    let mut commands = Vec::from_iter(outcome.accept.clone().map(|accept| ("accept", accept)));
+    commands.push(("repeat", outcome.repeat.clone()));
+    commands.extend_from_slice(shows);
+    if outcome.evidence.divergence.is_some() {
+        commands.push(("help", "master help manual virtual-time # see \"What is not deterministic\"".to_owned()));
+    }
+    commands
+}
+
+/// Returns a line for each command of a case, for CI systems. Those that show its records come first.
+pub(super) fn command_lines(outcome: &CaseOutcome) -> String {
+    let all = outcome.evidence.show_commands().into_iter().chain(commands(outcome, &[]));
+    all.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the verdict of a suite with its mark: `✗ 2 of 37 cases did not pass (shard 1/4)`.
@@ -98,13 +105,13 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
 /// Returns the totals: `37 scripts: 35 passed, 1 differs, 1 new`, or `37 scripts, 40 cases: …` if scripts are for
 /// several protocols.
 pub(super) fn totals(summary: &Summary) -> String {
-    let Summary { scripts, cases, counts, unreferenced, end, .. } = summary;
+    let Summary { scripts, cases, counts, unreferenced, .. } = summary;
     let mut parts: Vec<_> = counts.iter().map(|(status, count)| format!("{count} {}", status.words())).collect();
     let finished: usize = counts.values().sum();
-    match end {
-        SuiteEnd::Interrupted => parts.push(format!("interrupted, {} without a result", cases - finished)),
-        SuiteEnd::Complete if parts.is_empty() => parts.push("nothing to do".to_owned()),
-        SuiteEnd::Complete => {}
+    if summary.is_interrupted {
+        parts.push(format!("interrupted, {} without a result", cases - finished));
+    } else if parts.is_empty() {
+        parts.push("nothing to do".to_owned());
     }
     if !unreferenced.is_empty() {
         parts.push(unreferenced_count(summary));

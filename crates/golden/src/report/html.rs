@@ -18,11 +18,9 @@ use crate::case::Case;
 use crate::cause::cause;
 use crate::difference::{DiffSide, visible};
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
-use crate::folder::entries;
+use crate::folder::{entries, remove};
 use crate::outcome::{CaseOutcome, UNANSWERED};
-use crate::report::description::{
-    Detail, commands, details, headline, help_command, stray_files, totals, warning_list,
-};
+use crate::report::description::{Detail, commands, details, headline, stray_files, totals, warning_list};
 use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
 
@@ -36,6 +34,7 @@ const PAGE_PREFIX: &str = "failure-";
 const STYLE: &str = include_str!("index.css");
 
 /// The report for browsers.
+#[derive(Default)]
 pub struct HtmlReporter {
     folder: PageFolder,
     shard: Option<Shard>,
@@ -57,16 +56,7 @@ impl HtmlReporter {
     /// # Errors
     /// A file of the user's has the name of a page, or the directory cannot be written.
     pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ToolError> {
-        Ok(Self {
-            folder: PageFolder::open(folder)?,
-            shard,
-            unfinished: Vec::new(),
-            passed: Vec::new(),
-            failed: Vec::new(),
-            sections: String::new(),
-            without_details: 0,
-            warnings: Vec::new(),
-        })
+        Ok(Self { folder: PageFolder::open(folder)?, shard, ..Self::default() })
     }
 
     fn add_failure(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
@@ -128,7 +118,10 @@ impl Reporter for HtmlReporter {
     /// Removes the earlier report, which could be taken for this one if the runner is killed.
     fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
         self.unfinished = cases.iter().map(|case| item("faint", "no result", &escaped(&case.name))).collect();
-        self.folder.clear()
+        for file in &self.folder.stale {
+            remove(file)?;
+        }
+        Ok(())
     }
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
@@ -165,12 +158,11 @@ fn section(outcome: &CaseOutcome, id: &str, link: &str) -> String {
             Detail::Difference(rows) => block(rows.iter().map(|(side, text)| row(*side, text))),
         });
     }
-    let command =
-        |(label, command)| format!("<dt>{label}</dt><dd><code class=\"text\">{}</code></dd>\n", escaped(command));
-    format!(
-        "{html}<dl>\n{}</dl>\n</section>\n",
-        commands(outcome).chain(help_command(outcome)).map(command).collect::<String>()
-    )
+    html.push_str("<dl>\n");
+    for (label, command) in commands(outcome, &[]) {
+        html += &format!("<dt>{label}</dt><dd><code class=\"text\">{}</code></dd>\n", escaped(&command));
+    }
+    html + "</dl>\n</section>\n"
 }
 
 /// Returns the link to the file with the page of a run, or the reason why there is none.
@@ -215,6 +207,7 @@ fn list(items: &[String]) -> String {
 }
 
 /// The directory of a report, with the room that is left for pages of runs.
+#[derive(Default)]
 struct PageFolder {
     path: PathBuf,
     /// The files of an earlier report.
@@ -241,12 +234,6 @@ impl PageFolder {
         }
         expect_writable(&path.join(INDEX))?;
         Ok(Self { path, stale, runs: 0, bytes: 0, left_out: 0 })
-    }
-
-    fn clear(&mut self) -> Result<(), SystemError> {
-        self.stale.drain(..).try_for_each(|file| {
-            fs::remove_file(&file).map_err(SystemError::while_trying(|| format!("remove {}", file.display())))
-        })
     }
 
     /// Writes the page of the next run, if there is room. Returns the name of its file.

@@ -15,7 +15,7 @@ use crate::message_count::in_words;
 use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 use crate::report::Reporter;
 use crate::report::description::{
-    Detail, LEFT_OUT, UNREFERENCED, commands, details, help_command, left_out_scripts, totals, unreferenced_goldens,
+    Detail, LEFT_OUT, UNREFERENCED, commands, details, left_out_scripts, totals, unreferenced_goldens,
 };
 use crate::suite::Summary;
 use crate::wall_time::in_seconds;
@@ -46,17 +46,14 @@ pub struct HumanReporter {
 
 impl HumanReporter {
     /// Creates a report that is written to `out`, with escape codes for colours. The stream removes them if they are
-    /// not wanted.
+    /// not wanted. Sentences are wrapped at `width`. Commands and diffs stay whole, so that they can be copied.
     #[must_use]
-    pub fn new(out: Sink) -> Self {
-        Self { out, width: usize::MAX, name_width: 0, problems: Vec::new(), new_types: Vec::new() }
+    pub fn new(out: Sink, width: usize) -> Self {
+        Self { out, width, name_width: 0, problems: Vec::new(), new_types: Vec::new() }
     }
 
-    /// Wraps sentences between words for a terminal of this width. Commands and differences stay whole, so that they
-    /// can be copied and compared.
-    #[must_use]
-    pub fn with_width(self, width: usize) -> Self {
-        Self { width, ..self }
+    fn case_line(&self, style: Style, status: &str, case: &Case, rest: &str) -> Result<(), SystemError> {
+        self.out.line(format_args!("{style}{status:STATUS_WIDTH$}{style:#} {0:1$}  {rest}", case.name, self.name_width))
     }
 
     /// Returns the details of a failure, or of repeated runs that passed and still differ.
@@ -71,10 +68,9 @@ impl HumanReporter {
                 Detail::Difference(rows) => lines.extend(rows.iter().map(|(side, row)| coloured(*side, row))),
             }
         }
-        let row = |(label, command): (&str, &str)| format!("  {label}: {command}");
-        lines.extend(commands(outcome).map(row));
-        lines.extend(outcome.evidence.show_commands().map(|(label, command)| row((label, &command))));
-        lines.extend(help_command(outcome).map(row));
+        for (label, command) in commands(outcome, &outcome.evidence.show_commands()) {
+            lines.push(format!("  {label}: {command}"));
+        }
         lines.join("\n")
     }
 
@@ -111,28 +107,16 @@ impl Reporter for HumanReporter {
     }
 
     fn accepts(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        let CaseOutcome { case, .. } = outcome;
         if let Some(unanswered) = outcome.unanswered() {
-            let name_width = self.name_width;
-            let word = "accepting";
-            self.out.line(format_args!(
-                "{NEW}{word:STATUS_WIDTH$}{NEW:#} {:name_width$}  {UNANSWERED}{unanswered}",
-                case.name
-            ))?;
+            self.case_line(NEW, "accepting", &outcome.case, &format!("{UNANSWERED}{unanswered}"))?;
         }
         self.out.flush()
     }
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
-        let style = style_of(*status);
         let word = if *status == CaseStatus::Passed { "ok".to_owned() } else { status.words() };
-        let name_width = self.name_width;
-        self.out.line(format_args!(
-            "{style}{word:STATUS_WIDTH$}{style:#} {:name_width$}  {}",
-            case.name,
-            in_seconds(*wall)
-        ))?;
+        self.case_line(style_of(*status), &word, case, &in_seconds(*wall))?;
         // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
         let is_hidden = *status == CaseStatus::Passed && *golden != GoldenKind::Transcript;
         if is_hidden && let Some(unanswered) = outcome.unanswered() {
@@ -177,13 +161,7 @@ fn style_of(status: CaseStatus) -> Style {
     match status {
         CaseStatus::Passed => GOOD,
         CaseStatus::New | CaseStatus::Accepted => NEW,
-        CaseStatus::Differs
-        | CaseStatus::NotDeterministic
-        | CaseStatus::Failed
-        | CaseStatus::NodeFault
-        | CaseStatus::Undecided
-        | CaseStatus::Mistake
-        | CaseStatus::Environment => BAD,
+        _ => BAD,
     }
 }
 
@@ -203,7 +181,7 @@ mod tests {
 
     #[test]
     fn a_sentence_is_wrapped_between_words_and_a_path_stays_whole() {
-        let report = HumanReporter::new(Sink::new("nowhere", std::io::sink())).with_width(16);
+        let report = HumanReporter::new(Sink::new("nowhere", std::io::sink()), 16);
         assert_eq!(
             report.wrapped("| ", "a/very-long-path.txt: golden and run differ"),
             "| a/very-long-path.txt:\n|   golden and\n|   run differ"

@@ -13,21 +13,16 @@ use crate::divergence::Origin;
 use crate::evidence::RunEvidence;
 use crate::outcome::{CaseOutcome, Finding, FindingKind};
 use crate::report::Reporter;
-use crate::suite::{SuiteEnd, Summary};
+use crate::suite::Summary;
 
 /// The report for programs.
 pub struct JsonReporter {
-    out: Sink,
+    /// The stream for the objects.
+    pub out: Sink,
 }
 
 impl JsonReporter {
-    /// Creates a report that is written to `out`.
-    #[must_use]
-    pub fn new(out: Sink) -> Self {
-        Self { out }
-    }
-
-    fn object(&self, object: &impl Serialize) -> Result<(), SystemError> {
+    fn object(&self, object: &Object<'_>) -> Result<(), SystemError> {
         self.out.line(serde_json::to_string(object).expect("texts and numbers become JSON"))?;
         // A reader of the stream gets each object as soon as its case has finished.
         self.out.flush()
@@ -145,7 +140,7 @@ impl Reporter for JsonReporter {
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        let Summary { scripts, cases, counts, unreferenced, left_out, wall, end } = summary;
+        let Summary { scripts, cases, counts, unreferenced, left_out, wall, is_interrupted } = summary;
         let paths = |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect();
         self.object(&Object::Summary {
             scripts: *scripts,
@@ -153,7 +148,7 @@ impl Reporter for JsonReporter {
             statuses: counts.iter().map(|(status, count)| (status.name(), *count)).collect(),
             unreferenced: paths(unreferenced),
             left_out: paths(left_out),
-            interrupted: *end == SuiteEnd::Interrupted,
+            interrupted: *is_interrupted,
             wall_us: wall.as_micros(),
             exit_code: summary.verdict().exit_code(),
         })

@@ -8,7 +8,7 @@ use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replac
 use crate::case::Case;
 use crate::cause::cause;
 use crate::outcome::{CaseOutcome, Finding};
-use crate::report::description::{commands, help_command};
+use crate::report::description::command_lines;
 use crate::report::xml::Element;
 use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
@@ -146,9 +146,5 @@ fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
 
 /// Returns where repeated runs first differ, if they do, and the commands that help with the case.
 fn divergence_and_commands(outcome: &CaseOutcome) -> String {
-    let mut text = outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
-    text.extend(outcome.evidence.show_commands().map(|(label, command)| format!("{label}: {command}\n")));
-    let commands = commands(outcome).chain(help_command(outcome));
-    text.extend(commands.map(|(label, command)| format!("{label}: {command}\n")));
-    text
+    outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default() + &command_lines(outcome) + "\n"
 }

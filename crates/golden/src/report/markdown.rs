@@ -14,9 +14,7 @@ use crate::cause::cause;
 use crate::difference::{escaped, visible};
 use crate::outcome::CaseOutcome;
 use crate::report::Reporter;
-use crate::report::description::{
-    Detail, commands, details, headline, help_command, stray_files, totals, warning_list,
-};
+use crate::report::description::{Detail, commands, details, headline, stray_files, totals, warning_list};
 use crate::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
@@ -31,9 +29,8 @@ pub struct MarkdownReporter {
     path: PathBuf,
     file: File,
     shard: Option<Shard>,
-    /// The sections of the failures that may fit, and their size in bytes.
+    /// The sections of the failures that may fit.
     sections: Vec<String>,
-    bytes: usize,
     /// How many failures are not among the sections.
     left_out: usize,
     /// The notices about cases that passed, each with the name of its case.
@@ -48,16 +45,7 @@ impl MarkdownReporter {
     /// The file can be neither opened nor made.
     pub fn new(path: PathBuf, shard: Option<Shard>) -> Result<Self, SystemError> {
         let file = open_to_append(&path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
-        Ok(Self {
-            path,
-            file,
-            shard,
-            sections: Vec::new(),
-            bytes: 0,
-            left_out: 0,
-            notices: Vec::new(),
-            warnings: Vec::new(),
-        })
+        Ok(Self { path, file, shard, sections: Vec::new(), left_out: 0, notices: Vec::new(), warnings: Vec::new() })
     }
 
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
@@ -95,8 +83,7 @@ impl Reporter for MarkdownReporter {
             return Ok(());
         }
         let section = section(outcome);
-        if self.bytes + section.len() <= MAX_SUMMARY_BYTES {
-            self.bytes += section.len();
+        if self.sections.iter().map(String::len).sum::<usize>() + section.len() <= MAX_SUMMARY_BYTES {
             self.sections.push(section);
         } else {
             self.left_out += 1;
@@ -129,11 +116,9 @@ fn section(outcome: &CaseOutcome) -> String {
         });
     }
     text.push('\n');
-    text.extend(
-        commands(outcome)
-            .chain(help_command(outcome))
-            .map(|(label, command)| format!("- {label}: {}\n", code(command))),
-    );
+    for (label, command) in commands(outcome, &[]) {
+        text += &format!("- {label}: {}\n", code(&command));
+    }
     text + "\n</details>\n"
 }
 

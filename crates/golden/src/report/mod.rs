@@ -95,10 +95,6 @@ impl Reporters {
         self.each(|report| report.begin(cases))
     }
 
-    pub(super) fn accepts(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        self.each(|report| report.accepts(outcome))
-    }
-
     /// Advances the progress bar when a case has finished. Called in any order of cases.
     pub(super) fn finished(&mut self, outcome: &CaseOutcome) {
         self.failed += usize::from(!outcome.status.is_passed());
@@ -112,10 +108,6 @@ impl Reporters {
         show_progress_bar(finished, cases, 30, &format!("{finished}/{cases} cases{failed}"));
     }
 
-    pub(super) fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        self.each(|report| report.outcome(outcome))
-    }
-
     pub(super) fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         erase_progress();
         // A closed standard output, as after `| head`, must not cost the reports in files.
@@ -123,14 +115,16 @@ impl Reporters {
         ends.into_iter().collect()
     }
 
-    /// Calls `report` for each report. The progress bar is hidden meanwhile, because reports may go to the same
+    /// Runs `call` for each report. The progress bar is hidden meanwhile, because reports may go to the same
     /// terminal.
-    fn each(
+    pub(super) fn each(
         &mut self,
-        report: impl FnMut(&mut Box<dyn Reporter>) -> Result<(), SystemError>,
+        call: impl Fn(&mut dyn Reporter) -> Result<(), SystemError>,
     ) -> Result<(), SystemError> {
         erase_progress();
-        self.reports.iter_mut().try_for_each(report)?;
+        for report in &mut self.reports {
+            call(report.as_mut())?;
+        }
         self.show_progress();
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::case::Case;
 use crate::cause::explanation;
 use crate::outcome::{CaseOutcome, WARNINGS_SHOWN};
 use crate::report::Reporter;
-use crate::report::description::{commands, help_command};
+use crate::report::description::command_lines;
 use crate::suite::Summary;
 
 /// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
@@ -82,14 +82,11 @@ impl Reporter for WorkflowReporter {
         let line = line_named(case, stderr).map(|line| format!(",line={line}")).unwrap_or_default();
         let protocol = case.protocol.map(|protocol| format!(" under {}", protocol.name)).unwrap_or_default();
         let title = property(&format!("{}{protocol}", status.words()));
-        let shows: Vec<_> = evidence.show_commands().collect();
-        let shows = shows.iter().map(|(label, command)| (*label, command.as_str()));
-        let commands = shows.chain(commands(outcome)).chain(help_command(outcome));
         self.annotate(Annotation {
             path: case.script.clone(),
             properties: format!("{line},title={title}"),
             explanation: shortened(explanation(outcome) + &evidence.logs, MESSAGE_LENGTH),
-            end: commands.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n"),
+            end: command_lines(outcome),
         })
     }
 
@@ -108,7 +105,9 @@ impl Reporter for WorkflowReporter {
                 "\n… and {more}; see the log of this step (GitHub shows only {ANNOTATIONS_SHOWN} annotations)"
             ));
         }
-        waiting.into_iter().try_for_each(|annotation| self.write(annotation))?;
+        for annotation in waiting {
+            self.write(annotation)?;
+        }
         self.out.flush()
     }
 }
