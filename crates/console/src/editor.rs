@@ -5,7 +5,6 @@
 
 use std::borrow::Cow;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
@@ -20,7 +19,7 @@ use rustyline::{
     Cmd, CompletionType, ConditionalEventHandler, Config, Context, Editor, Event, EventContext, EventHandler,
     ExternalPrinter, Helper, KeyEvent, Modifiers,
 };
-use splitbrain_core::base::limits;
+use splitbrain_core::base::{SystemError, limits};
 use splitbrain_script::LineCompletion;
 
 use crate::colour;
@@ -36,17 +35,12 @@ pub struct Typing(Arc<Mutex<TypingState>>);
 
 struct TypingState {
     prompt: String,
-    open: OpenLines,
+    /// Whether the next line belongs to an open block. ^C on an empty line then drops the block.
+    in_block: bool,
+    /// Whether the last key was ^C on a line that was not empty. The editor then accepts the line, as with Enter: an
+    /// interrupt would lose the keys that were typed ahead.
+    is_dropped: bool,
     complete: Box<dyn Fn(&str) -> LineCompletion + Send>,
-}
-
-/// The block to which the next line belongs. ^C on an empty line drops this block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OpenLines {
-    /// No block: ^C ends the program.
-    None,
-    /// A block that has no end yet.
-    Block,
 }
 
 impl Typing {
@@ -54,7 +48,8 @@ impl Typing {
     #[must_use]
     pub fn new(prompt: &str) -> Self {
         let complete = Box::new(|_: &str| LineCompletion::default());
-        Self(Arc::new(Mutex::new(TypingState { prompt: prompt.to_owned(), open: OpenLines::None, complete })))
+        let state = TypingState { prompt: prompt.to_owned(), in_block: false, is_dropped: false, complete };
+        Self(Arc::new(Mutex::new(state)))
     }
 
     /// Sets the function that completes lines. It gets the line up to the cursor.
@@ -62,11 +57,11 @@ impl Typing {
         self.state().complete = Box::new(complete);
     }
 
-    /// Sets the prompt of the next line, and the block to which that line belongs.
-    pub fn set_prompt(&self, prompt: &str, open: OpenLines) {
+    /// Sets the prompt of the next line, and whether that line belongs to a block.
+    pub fn set_prompt(&self, prompt: &str, in_block: bool) {
         let mut state = self.state();
         prompt.clone_into(&mut state.prompt);
-        state.open = open;
+        state.in_block = in_block;
     }
 
     /// Returns the prompt of the next line.
@@ -83,23 +78,29 @@ impl Typing {
 pub(super) struct LineEditor {
     editor: Editor<TypingHelper, DefaultHistory>,
     typing: Typing,
-    is_dropped: DroppedLine,
     history: Option<PathBuf>,
     relay: KeyRelay,
 }
 
-/// The result of reading a line.
-pub(super) enum Typed {
-    /// A line without its end, or the reason why it cannot be read.
-    Line(Result<String, UnreadableLine>),
-    /// ^C on a line that was not empty. The line is dropped, and the editor has shown how to leave.
-    Dropped,
-    /// The end of the input: ^D.
-    End,
-    /// ^C on an empty line in a block. The block is dropped.
+/// An event at standard input.
+#[derive(Debug)]
+pub enum ConsoleInput {
+    /// A line, without its end.
+    Line {
+        /// The number of the line, from 1.
+        number: usize,
+        /// The text, or the reason why the line cannot be read.
+        text: Result<String, UnreadableLine>,
+    },
+    /// The user pressed ^C on an empty line in a block, which is dropped. More lines may follow.
     BlockDropped,
-    /// ^C on an empty line outside of a block.
+    /// The end of the input.
+    End,
+    /// The user pressed ^C on an empty line outside of a block. Without a line editor ^C is a signal, and not an event
+    /// here.
     Interrupted,
+    /// Reading failed. No more lines follow.
+    Failed(SystemError),
 }
 
 /// Why a line cannot be read. The lines after it can be.
@@ -126,29 +127,26 @@ impl LineEditor {
             .map_err(io::Error::other)?
             .build();
         let mut editor = Editor::with_config(config).map_err(io::Error::other)?;
-        let is_dropped = DroppedLine::default();
         let relay = KeyRelay::new()?;
         editor.set_helper(Some(TypingHelper {
             relay: relay.clone(),
             typing: typing.clone(),
             when_shown: Box::new(when_shown),
-            is_dropped: is_dropped.clone(),
             has_colours: colour::has_colours(&io::stdout()),
         }));
         let suspend = tcgetattr(io::stdin())?.control_chars[SpecialCharacterIndices::VSUSP as usize];
         let suspend = KeyEvent::new(suspend.into(), Modifiers::NONE);
-        let keys = KeyHandler { is_dropped: is_dropped.clone(), suspend, relay: relay.clone() };
+        let keys = KeyHandler { typing: typing.clone(), suspend, relay: relay.clone() };
         editor.bind_sequence(Event::Any, EventHandler::Conditional(Box::new(keys)));
         let history = history_file(history);
         if let Some(file) = &history {
             let _ = editor.load_history(file);
         }
-        Ok(Self { editor, typing: typing.clone(), is_dropped, history, relay })
+        Ok(Self { editor, typing: typing.clone(), history, relay })
     }
 
-    /// Waits for the next line. An error of the kind [`InvalidData`](io::ErrorKind::InvalidData) means that the line is
-    /// not UTF-8.
-    pub(super) fn read(&mut self) -> io::Result<Typed> {
+    /// Waits for the line with this number. Returns `None` if ^C has dropped a line that was not empty.
+    pub(super) fn read(&mut self, number: usize) -> io::Result<Option<ConsoleInput>> {
         let prompt = self.typing.prompt();
         let mode = tcgetattr(io::stdin())?;
         let line = self.editor.readline(&prompt);
@@ -159,20 +157,22 @@ impl LineEditor {
             // The rest of an unreadable line must not become a command.
             self.relay.discard()?;
         }
-        match line {
-            Ok(_) if self.is_dropped.take() => Ok(Typed::Dropped),
+        Ok(Some(match line {
+            Ok(_) if std::mem::take(&mut self.typing.state().is_dropped) => return Ok(None),
             Ok(line) => {
                 self.remember(&line);
-                Ok(Typed::Line(Ok(line)))
+                let text = if line.len() > limits::SCRIPT_LINE_BYTES { Err(UnreadableLine::TooLong) } else { Ok(line) };
+                ConsoleInput::Line { number, text }
             }
-            Err(ReadlineError::Eof) => Ok(Typed::End),
-            Err(ReadlineError::Interrupted) => Ok(match self.typing.state().open {
-                OpenLines::None => Typed::Interrupted,
-                OpenLines::Block => Typed::BlockDropped,
-            }),
-            Err(ReadlineError::Io(error)) => Err(error),
-            Err(error) => Err(io::Error::other(error)),
-        }
+            Err(ReadlineError::Eof) => ConsoleInput::End,
+            Err(ReadlineError::Interrupted) if self.typing.state().in_block => ConsoleInput::BlockDropped,
+            Err(ReadlineError::Interrupted) => ConsoleInput::Interrupted,
+            Err(ReadlineError::Io(error)) if error.kind() == io::ErrorKind::InvalidData => {
+                ConsoleInput::Line { number, text: Err(UnreadableLine::NotUtf8) }
+            }
+            Err(ReadlineError::Io(error)) => return Err(error),
+            Err(error) => return Err(io::Error::other(error)),
+        }))
     }
 
     /// Adds a line to the history file at once, because the command in this line may kill the process.
@@ -203,20 +203,9 @@ fn history_file(name: &str) -> Option<PathBuf> {
     (!file.exists() || file.is_file()).then_some(file)
 }
 
-/// Whether the last key was ^C on a line that was not empty. The editor then accepts the line, as with Enter: an
-/// interrupt would lose the keys that were typed ahead.
-#[derive(Clone, Default)]
-struct DroppedLine(Arc<AtomicBool>);
-
-impl DroppedLine {
-    fn take(&self) -> bool {
-        self.0.swap(false, Ordering::Relaxed)
-    }
-}
-
 /// Sees every key before the editor handles it.
 struct KeyHandler {
-    is_dropped: DroppedLine,
+    typing: Typing,
     /// The key that suspends the process, usually ^Z.
     suspend: KeyEvent,
     relay: KeyRelay,
@@ -229,7 +218,7 @@ impl ConditionalEventHandler for KeyHandler {
             let _ = self.relay.stop();
         }
         let is_dropped = event.get(0) == Some(&KeyEvent::ctrl('C')) && !context.line().is_empty();
-        self.is_dropped.0.store(is_dropped, Ordering::Relaxed);
+        self.typing.state().is_dropped = is_dropped;
         is_dropped.then_some(Cmd::AcceptLine)
     }
 }
@@ -239,7 +228,6 @@ struct TypingHelper {
     relay: KeyRelay,
     typing: Typing,
     when_shown: Box<dyn Fn() + Send>,
-    is_dropped: DroppedLine,
     has_colours: bool,
 }
 
@@ -268,12 +256,9 @@ impl Validator for TypingHelper {
     fn validate(&self, _context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         // The editor restores the terminal's mode next.
         self.relay.stop()?;
-        let is_dropped = self.is_dropped.0.load(Ordering::Relaxed);
-        let said = match self.typing.state().open {
-            OpenLines::None => DROPPED,
-            OpenLines::Block => DROPPED_IN_BLOCK,
-        };
-        Ok(ValidationResult::Valid(is_dropped.then(|| said.to_owned())))
+        let state = self.typing.state();
+        let hint = if state.in_block { DROPPED_IN_BLOCK } else { DROPPED };
+        Ok(ValidationResult::Valid(state.is_dropped.then(|| hint.to_owned())))
     }
 }
 impl Hinter for TypingHelper {

@@ -13,29 +13,8 @@ use std::thread::{self, JoinHandle};
 
 use splitbrain_core::base::{SystemError, limits};
 
-use crate::editor::{LineEditor, Typed, Typing, UnreadableLine};
+use crate::editor::{ConsoleInput, LineEditor, Typing, UnreadableLine};
 use crate::terminal::{LastLine, Printer, Screen, Terminal};
-
-/// An event at standard input.
-#[derive(Debug)]
-pub enum ConsoleInput {
-    /// A line, without its end.
-    Line {
-        /// The number of the line, from 1.
-        number: usize,
-        /// The text, or the reason why the line cannot be read.
-        text: Result<String, UnreadableLine>,
-    },
-    /// The user pressed ^C on an empty line in a block, which is dropped. More lines may follow.
-    BlockDropped,
-    /// The end of the input.
-    End,
-    /// The user pressed ^C on an empty line outside of a block. Without a line editor ^C is a signal, and not an event
-    /// here.
-    Interrupted,
-    /// Reading failed. No more lines follow.
-    Failed(SystemError),
-}
 
 /// Standard input that has been opened, with its terminal.
 pub struct OpenedInput {
@@ -123,39 +102,22 @@ impl InputLines {
         thread.map_err(SystemError::while_trying(|| "start the input thread".to_owned()))
     }
 
-    /// Waits for the next event at standard input. On a terminal it shows the prompt, and again after a dropped line.
+    /// Waits for the next event at standard input. On a terminal it shows the prompt.
     fn read_line(&mut self) -> ConsoleInput {
-        loop {
-            match self.read_typed() {
-                // The user types the line again, at a new prompt.
-                Ok(Typed::Dropped) => {}
-                Ok(Typed::Line(text)) => {
-                    self.number += 1;
-                    return ConsoleInput::Line { number: self.number, text };
-                }
-                Ok(Typed::End) => return ConsoleInput::End,
-                Ok(Typed::BlockDropped) => return ConsoleInput::BlockDropped,
-                Ok(Typed::Interrupted) => return ConsoleInput::Interrupted,
-                Err(source) => {
-                    return ConsoleInput::Failed(SystemError {
-                        attempt: "read from standard input".to_owned(),
-                        source,
-                    });
-                }
-            }
-        }
-    }
-
-    /// Reads one line from the source.
-    fn read_typed(&mut self) -> io::Result<Typed> {
-        match &mut self.source {
-            InputSource::Pipe => take_line(&mut io::stdin().lock()),
-            InputSource::BareTerminal if self.screen.is_closed() => Ok(Typed::End),
+        let number = self.number + 1;
+        let read = match &mut self.source {
+            InputSource::Pipe => take_line(&mut io::stdin().lock(), number),
+            InputSource::BareTerminal if self.screen.is_closed() => Ok(ConsoleInput::End),
             InputSource::BareTerminal => {
-                write_prompt(&self.typing.prompt()).and_then(|()| take_line(&mut io::stdin().lock()))
+                write_prompt(&self.typing.prompt()).and_then(|()| take_line(&mut io::stdin().lock(), number))
             }
-            InputSource::Editor(editor) => edit_line(editor, &self.screen),
+            InputSource::Editor(editor) => edit_line(editor, &self.screen, number),
+        };
+        if let Ok(ConsoleInput::Line { .. }) = read {
+            self.number = number;
         }
+        read.map_err(SystemError::while_trying(|| "read from standard input".to_owned()))
+            .unwrap_or_else(ConsoleInput::Failed)
     }
 }
 
@@ -174,20 +136,17 @@ fn on_a_terminal(typing: &Typing, history: &str, screen: &Screen) -> io::Result<
 }
 
 /// Reads the next line with the line editor.
-fn edit_line(editor: &mut LineEditor, screen: &Screen) -> io::Result<Typed> {
+fn edit_line(editor: &mut LineEditor, screen: &Screen, number: usize) -> io::Result<ConsoleInput> {
     // After the terminal was restored, the editor must not change its mode again.
-    if !screen.change(LastLine::Coming) {
-        return Ok(Typed::End);
-    }
-    let read = editor.read();
-    screen.change(LastLine::Free);
-    match read {
-        Ok(Typed::Line(Ok(line))) if line.len() > limits::SCRIPT_LINE_BYTES => {
-            Ok(Typed::Line(Err(UnreadableLine::TooLong)))
+    while screen.change(LastLine::Coming) {
+        let read = editor.read(number);
+        screen.change(LastLine::Free);
+        // After a dropped line the user gets a new prompt.
+        if let Some(input) = read? {
+            return Ok(input);
         }
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Typed::Line(Err(UnreadableLine::NotUtf8))),
-        read => read,
     }
+    Ok(ConsoleInput::End)
 }
 
 fn write_prompt(prompt: &str) -> io::Result<()> {
@@ -196,25 +155,26 @@ fn write_prompt(prompt: &str) -> io::Result<()> {
 }
 
 /// Reads the next line without its end, LF or CRLF. The last line may have no end.
-fn take_line(reader: &mut impl BufRead) -> io::Result<Typed> {
+fn take_line(reader: &mut impl BufRead, number: usize) -> io::Result<ConsoleInput> {
     /// The length of the longest line, with CRLF.
-    const MOST: usize = limits::SCRIPT_LINE_BYTES + 2;
+    const MAX_BYTES: usize = limits::SCRIPT_LINE_BYTES + 2;
     let mut line = Vec::new();
-    reader.by_ref().take(MOST as u64).read_until(b'\n', &mut line)?;
+    reader.by_ref().take(MAX_BYTES as u64).read_until(b'\n', &mut line)?;
     if line.is_empty() {
-        return Ok(Typed::End);
+        return Ok(ConsoleInput::End);
     }
-    if line.len() == MOST && !line.ends_with(b"\n") {
+    if line.len() == MAX_BYTES && !line.ends_with(b"\n") {
         // The rest of the line is skipped without storing it, so that the next line can be read.
         reader.skip_until(b'\n')?;
     }
     line.pop_if(|last| *last == b'\n');
     line.pop_if(|last| *last == b'\r');
-    Ok(Typed::Line(if line.len() > limits::SCRIPT_LINE_BYTES {
+    let text = if line.len() > limits::SCRIPT_LINE_BYTES {
         Err(UnreadableLine::TooLong)
     } else {
         String::from_utf8(line).map_err(|_| UnreadableLine::NotUtf8)
-    }))
+    };
+    Ok(ConsoleInput::Line { number, text })
 }
 
 #[cfg(test)]
@@ -224,9 +184,9 @@ mod tests {
     fn lines_of(bytes: &[u8]) -> Vec<Result<String, UnreadableLine>> {
         // With pieces of seven bytes, most lines arrive in several reads.
         let mut reader = io::BufReader::with_capacity(7, bytes);
-        let mut next = || match take_line(&mut reader).expect("a slice can be read") {
-            Typed::Line(line) => Some(line),
-            Typed::Dropped | Typed::BlockDropped | Typed::End | Typed::Interrupted => None,
+        let mut next = || match take_line(&mut reader, 1).expect("a slice can be read") {
+            ConsoleInput::Line { text, .. } => Some(text),
+            _ => None,
         };
         std::iter::from_fn(&mut next).collect()
     }

@@ -10,8 +10,8 @@ mod prose;
 mod terminal;
 mod width;
 
-pub use editor::{Typing, UnreadableLine};
-pub use input::{ConsoleInput, InputLines, OpenedInput};
+pub use editor::{ConsoleInput, Typing, UnreadableLine};
+pub use input::{InputLines, OpenedInput};
 pub use progress::{erase_progress, show_progress, show_progress_bar};
 pub use prompt::{complete_with, help_topic, prompt};
 pub use prose::fitted;

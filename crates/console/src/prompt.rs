@@ -29,8 +29,8 @@ use splitbrain_sim::experiment::{
 };
 
 use crate::colour::{answer_line, has_colours, standard_error, transcript_sink};
-use crate::editor::{OpenLines, Typing};
-use crate::input::{ConsoleInput, InputLines, OpenedInput};
+use crate::editor::{ConsoleInput, Typing};
+use crate::input::{InputLines, OpenedInput};
 use crate::prose::fitted;
 
 /// The name of the source in errors and warnings.
@@ -47,22 +47,22 @@ const GREETING: &str = "\
 splitbrain: type a command, such as `cluster servers=3 clients=1`.
 Type `help` for help or `exit` to quit. Tab completes commands.";
 
-/// Reads commands from the terminal and runs them, until the user leaves. `readers` observe the run. The typed commands
+/// Reads commands from the terminal and runs them, until the user leaves. `observers` observe the run. The typed commands
 /// are written to `script`, which can repeat the run.
 ///
 /// # Errors
 /// The terminal cannot be used.
-pub fn prompt<R: Observer + 'static>(
+pub fn prompt(
     options: RunOptions,
-    readers: impl IntoIterator<Item = R>,
+    observers: Vec<Box<dyn Observer>>,
     script: Sink,
 ) -> Result<(Verdict, Vec<Gap>), SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
     let interruption = options.interruption.clone();
     let mut session = Session::begin(options, typing, script);
-    for reader in readers {
-        session.runner.add_observer(reader);
+    for observer in observers {
+        session.runner.add_observer(observer);
     }
     session.say(GREETING)?;
     let end = session.attend(&TypedLines::begin(lines, &interruption)?);
@@ -251,9 +251,8 @@ impl Session {
 
     /// Sets the prompt and the completion for the next line.
     fn prepare_next_line(&self) {
-        let (prompt, open) =
-            if self.parser.in_block() { (PROMPT_IN_BLOCK, OpenLines::Block) } else { (PROMPT, OpenLines::None) };
-        self.typing.set_prompt(prompt, open);
+        let in_block = self.parser.in_block();
+        self.typing.set_prompt(if in_block { PROMPT_IN_BLOCK } else { PROMPT }, in_block);
         let (parser, keys) = (self.parser.clone(), self.keys.clone());
         self.typing.complete_by(move |line| complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys)));
     }
@@ -272,9 +271,9 @@ impl Session {
         match parsed {
             Ok(None) => Ok(self.keep(line)?),
             Ok(Some(statement)) => {
-                if let Some(mistake) = self.runner.check(&statement).or_else(|| self.requests.check(&statement)) {
+                if let Some(error) = self.runner.check(&statement).or_else(|| self.requests.check(&statement)) {
                     self.parser = before;
-                    return self.refuse(line, vec![mistake]);
+                    return self.refuse(line, vec![error]);
                 }
                 self.keys.note(
                     statement.and_nested().filter_map(|one| one.action.operation()).map(|(_, operation)| operation),
@@ -289,7 +288,7 @@ impl Session {
                     self.keep(line)?;
                     return Ok(self.say(&format!("{node} starts at the next other command; join all servers first"))?);
                 }
-                self.carry_out(line, statement)?;
+                self.execute(line, statement)?;
                 self.answer()
             }
             Err(errors) => {
@@ -300,7 +299,7 @@ impl Session {
     }
 
     /// Runs the command of a line, after deferred joins and the block that it ends, and writes the line to the script.
-    fn carry_out(&mut self, line: &str, statement: Statement) -> Result<(), RunError> {
+    fn execute(&mut self, line: &str, statement: Statement) -> Result<(), RunError> {
         let mut statements = std::mem::take(&mut self.deferred);
         statements.extend(self.end_block()?);
         statements.push(statement);

@@ -25,7 +25,7 @@ use crate::files::{FileList, only_folder_in};
 use crate::job::{Job, JobError, Task, grade_of_listing};
 use crate::marks::{Gradebook, RunGrade, RunResult, ScriptMarks, SubmissionMarks};
 use crate::reports::{course_files, submission_files};
-use crate::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
+use crate::results::{BUILD_LOG, ResultFolder, SAVED};
 
 /// What is graded, and how.
 #[derive(Clone, Debug)]
@@ -42,8 +42,8 @@ pub struct Course {
     pub rules: BoxRules,
     /// The directory of results.
     pub results: PathBuf,
-    /// What to do if that has results already.
-    pub earlier: EarlierResults,
+    /// Whether earlier results that still hold are kept. Otherwise the directory must have none.
+    pub resume: bool,
     /// How many jobs run at one time.
     pub jobs: NonZeroUsize,
 }
@@ -90,7 +90,7 @@ pub fn grade(
     let processes = starter.processes.clone();
     interruption.on_signal(move |_| processes.shut_down(ShutdownStage::Terminating));
     starter.test_box(course)?;
-    let results = ResultFolder::open(&course.results, course.earlier)?;
+    let results = ResultFolder::open(&course.results, course.resume)?;
     let hidden = submissions.iter().map(|submission| submission.folder.clone());
     starter.rules.hidden.extend(hidden.chain([results.path.clone(), starter.temporary.clone()]));
     let inputs = course.scripts.iter().map(|script| inputs_hash(course, script)).collect();
@@ -143,8 +143,8 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, ToolError> {
 fn is_named_by(course: &Course, folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let commands = course.scripts.iter().map(|script| &script.text).chain(&course.build);
-    let is_part_of_name = |letter: char| letter.is_alphanumeric() || "-_".contains(letter);
-    commands.flat_map(|text| text.split(|letter| !is_part_of_name(letter))).any(|word| word == name)
+    let is_part_of_name = |c: char| c.is_alphanumeric() || "-_".contains(c);
+    commands.flat_map(|text| text.split(|c| !is_part_of_name(c))).any(|word| word == name)
 }
 
 /// Returns a hash of all that decides the grade of a script's run, besides the submission and the seed.
@@ -352,7 +352,7 @@ impl JobStarter {
             }
         };
         succeeds("true".to_owned())?;
-        let is_name = |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "+-._/".contains(letter));
+        let is_name = |word: &&str| word.chars().all(|c| c.is_alphanumeric() || "+-._/".contains(c));
         let builder = course.build.as_ref().and_then(|build| build.split_whitespace().next()).filter(is_name);
         let programs = course.scripts.iter().flat_map(|script| &script.programs).map(String::as_str);
         let programs: BTreeSet<_> = programs.chain(builder).collect();

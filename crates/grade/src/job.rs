@@ -240,8 +240,7 @@ struct GradedRun<'j> {
     printed: Memory,
     errors: Memory,
     snapshots: TakenSnapshots,
-    output: OutputMeter,
-    exited: ExitedClients,
+    monitor: NodeMonitor,
     trace: PathBuf,
 }
 
@@ -277,26 +276,24 @@ impl<'j> GradedRun<'j> {
         };
         let trace = scratch.join("trace.jsonl");
         let file = File::create(&trace).map_err(SystemError::while_trying(|| "write the trace".to_owned()))?;
-        let (snapshots, output) =
-            (TakenSnapshots::default(), OutputMeter { most_bytes: limits.output_bytes, sent: Rc::default() });
-        let exited = ExitedClients::default();
-        let observers: [Box<dyn Observer>; 5] = [
+        let snapshots = TakenSnapshots::default();
+        let monitor = NodeMonitor { max_bytes: limits.output_bytes, ..NodeMonitor::default() };
+        let observers: [Box<dyn Observer>; 4] = [
             Box::new(TraceLines::new(Sink::new("the trace", BufWriter::new(file)))?),
             Box::new(PlainOutput::new(Sink::new("memory", printed.clone()), SnapshotOutput::Separate)),
             Box::new(snapshots.clone()),
-            Box::new(output.clone()),
-            Box::new(exited.clone()),
+            Box::new(monitor.clone()),
         ];
         let mut outcome = run_script(&parsed, options, observers);
         if script.golden.is_some() {
             outcome.note_golden_file();
         }
-        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, exited, trace };
+        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, monitor, trace };
         Ok(if interruption.happened() { None } else { Some(run) })
     }
 
     fn grade(&self) -> Result<RunGrade, SystemError> {
-        let sent_too_much = self.output.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
+        let sent_too_much = self.monitor.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
         if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
             let subject = self.subject_of(&report);
@@ -318,7 +315,8 @@ impl<'j> GradedRun<'j> {
                     Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?))
                 };
                 let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
-                let ends = ProgramEnds { exceptions, exited_client: self.exited.0.borrow().first().copied() };
+                let exited_client = self.monitor.exited_clients.borrow().first().copied();
+                let ends = ProgramEnds { exceptions, exited_client };
                 let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &ends));
                 Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
             }
@@ -383,7 +381,7 @@ impl<'j> GradedRun<'j> {
         let mut diagram = if is_drawn { self.diagram().map_err(io::Error::other)? } else { Diagram::default() };
         diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to render".to_owned()));
         // A server that the sandbox has ended seems to have died by itself, and the trace does not have the limit.
-        if self.boxes.first_violation().is_some() || self.output.is_over() {
+        if self.boxes.first_violation().is_some() || self.monitor.is_over() {
             diagram.findings.clear();
         }
         diagram.failed_test = Some(reason.to_owned());
@@ -391,51 +389,40 @@ impl<'j> GradedRun<'j> {
     }
 }
 
-/// Collects the clients whose programs have exited. Clones share them.
+/// Notes which clients have exited, and ends the run when a node has sent too many bytes. Clones share their state.
 #[derive(Clone, Default)]
-struct ExitedClients(Rc<RefCell<BTreeSet<NodeName>>>);
+struct NodeMonitor {
+    max_bytes: u64,
+    sent: Rc<RefCell<BTreeMap<NodeName, u64>>>,
+    exited_clients: Rc<RefCell<BTreeSet<NodeName>>>,
+}
 
-impl Observer for ExitedClients {
+impl NodeMonitor {
+    fn is_over(&self) -> bool {
+        self.sent.borrow().values().any(|bytes| *bytes > self.max_bytes)
+    }
+}
+
+impl Observer for NodeMonitor {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        let Event::Node(node, event) = event else { return Ok(()) };
         match event {
-            Event::Node(node, NodeEvent::Died { death: Death::Ended, .. }) if !node.is_server() => {
-                self.0.borrow_mut().insert(*node);
+            NodeEvent::Died { death: Death::Ended, .. } if !node.is_server() => {
+                self.exited_clients.borrow_mut().insert(*node);
             }
-            Event::Node(node, NodeEvent::Started { .. }) => {
-                self.0.borrow_mut().remove(node);
+            NodeEvent::Started { .. } => _ = self.exited_clients.borrow_mut().remove(node),
+            NodeEvent::Step { outputs, .. } => {
+                let mut sent = self.sent.borrow_mut();
+                let bytes = sent.entry(*node).or_default();
+                *bytes += outputs.len() as u64;
+                if *bytes > self.max_bytes {
+                    let source = io::Error::other("the output limit was exceeded");
+                    return Err(SystemError { attempt: format!("read the output of {node}"), source });
+                }
             }
             _ => {}
         }
         Ok(())
-    }
-}
-
-/// Counts the bytes that each node has sent, and ends the run when one has sent too many. Clones share the counts.
-#[derive(Clone)]
-struct OutputMeter {
-    most_bytes: u64,
-    sent: Rc<RefCell<BTreeMap<NodeName, u64>>>,
-}
-
-impl OutputMeter {
-    fn is_over(&self) -> bool {
-        self.sent.borrow().values().any(|bytes| *bytes > self.most_bytes)
-    }
-}
-
-impl Observer for OutputMeter {
-    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        let Event::Node(node, NodeEvent::Step { outputs, .. }) = event else { return Ok(()) };
-        let mut sent = self.sent.borrow_mut();
-        let bytes = sent.entry(*node).or_default();
-        *bytes += outputs.len() as u64;
-        if *bytes <= self.most_bytes {
-            return Ok(());
-        }
-        Err(SystemError {
-            attempt: format!("read the output of {node}"),
-            source: io::Error::other("the output limit was exceeded"),
-        })
     }
 
     fn wants_lines(&self) -> bool {

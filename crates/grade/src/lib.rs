@@ -25,4 +25,3 @@ pub use course::{Course, GradingEvent, grade};
 pub use job::do_job;
 pub use marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
 pub use reports::summary_line;
-pub use results::EarlierResults;

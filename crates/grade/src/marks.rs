@@ -117,11 +117,8 @@ impl Gradebook {
         for marks in &self.submissions {
             for script in &marks.scripts {
                 for gap in &script.gaps {
-                    let (_, _, names) = groups.entry((&script.name, gap.kind, gap.impact)).or_insert((
-                        gap,
-                        &marks.name,
-                        BTreeSet::new(),
-                    ));
+                    let group = groups.entry((&script.name, gap.kind, gap.impact));
+                    let (_, _, names) = group.or_insert((gap, &marks.name, BTreeSet::new()));
                     names.insert(&marks.name);
                 }
             }

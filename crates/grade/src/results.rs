@@ -19,15 +19,6 @@ pub(super) const SAVED: &str = ".graded";
 /// The file with the output of a build that has failed, in the directory of its submission.
 pub(super) const BUILD_LOG: &str = "build.log";
 
-/// What to do with results that are there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EarlierResults {
-    /// Refuse to grade.
-    Refused,
-    /// Keep the grades that still hold.
-    Resumed,
-}
-
 /// The directory of results, which no other `master grade` uses meanwhile.
 pub(super) struct ResultFolder {
     pub path: PathBuf,
@@ -35,22 +26,18 @@ pub(super) struct ResultFolder {
 }
 
 impl ResultFolder {
-    pub fn open(path: &Path, earlier: EarlierResults) -> Result<Self, ToolError> {
+    /// Opens the directory. It may have results only if `resume` is set.
+    pub fn open(path: &Path, resume: bool) -> Result<Self, ToolError> {
         let shown = path.display();
         let is_empty = !path.exists() || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
-        match (is_empty, path.join(SAVED).is_dir(), earlier) {
-            (true, ..) | (false, true, EarlierResults::Resumed) => {}
-            (false, true, EarlierResults::Refused) => {
-                return usage_error(format!(
-                    "--out: {shown} already contains results; use --resume to keep those that are still valid and \
-                     grade the rest"
-                ));
-            }
-            (false, false, _) => {
-                return usage_error(format!(
-                    "--out: {shown} exists and is not a results directory; choose another name"
-                ));
-            }
+        if !is_empty && !path.join(SAVED).is_dir() {
+            return usage_error(format!("--out: {shown} exists and is not a results directory; choose another name"));
+        }
+        if !is_empty && !resume {
+            return usage_error(format!(
+                "--out: {shown} already contains results; use --resume to keep those that are still valid and \
+                 grade the rest"
+            ));
         }
         let opened = fs::create_dir_all(path.join(SAVED))
             .and_then(|()| Ok((path.canonicalize()?, File::open(path.join(SAVED))?)));

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use splitbrain_console::{erase_progress, fitted};
+use splitbrain_console::erase_progress;
 use splitbrain_container::{Orphans, ResourceLimits};
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_grade::{BoxRules, Course, EarlierResults, GradingEvent, read_scripts, summary_line};
+use splitbrain_grade::{BoxRules, Course, GradingEvent, read_scripts, summary_line};
 use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::{GradeArguments, OnOrOff};
-use crate::common::{Failure, conclude, print_for_reader, tell};
+use crate::common::{Failure, conclude, print_for_reader, prose, tell};
 use crate::search_progress::ProgressLine;
 
 /// The most seeds of one script.
@@ -35,7 +35,7 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
         }
         GradingEvent::Submission(marks) if printed.is_ok() => {
             erase_progress();
-            printed = print_for_reader(fitted(&summary_line(marks, name_width), &std::io::stdout()) + "\n");
+            printed = print_for_reader(prose(&summary_line(marks, name_width)) + "\n");
         }
         GradingEvent::Submission(_) => {}
         GradingEvent::LeftOut(names) => {
@@ -107,7 +107,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
         build: arguments.build.clone(),
         rules: BoxRules { is_on: arguments.sandbox == OnOrOff::On, limits, shared, hidden },
         results: arguments.out.clone(),
-        earlier: if arguments.resume { EarlierResults::Resumed } else { EarlierResults::Refused },
+        resume: arguments.resume,
         jobs: workers::count(arguments.jobs),
     })
 }
