@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::trace::is_heartbeat;
 
+use crate::causes::past;
 use crate::words::{body_in_words, changes_in_words, fitted, in_rows, lost_because, padded, visible};
 use crate::{
     Cause, DISK_CALL_TYPE, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind,
@@ -33,10 +34,10 @@ const TERMINAL_LINES: usize = 500;
 const EXCERPT_LINES: usize = 60;
 
 /// The option of `master show` for heartbeats, as the end of the line that counts them.
-pub(super) const HEARTBEAT_HINT: &str = "; show them with --type heartbeat,heartbeat_ok";
+const HEARTBEAT_HINT: &str = "; show them with --type heartbeat,heartbeat_ok";
 
 /// The option of `master show` for disk calls, as the end of the line that counts them.
-pub(super) const DISK_CALL_HINT: &str = "; show each with --type io";
+const DISK_CALL_HINT: &str = "; show each with --type io";
 
 /// The [`rank`] of the lines of sends.
 const SEND_RANK: u8 = 2;
@@ -64,6 +65,15 @@ impl View {
     #[must_use]
     pub fn whole() -> Self {
         Self { width: 0, nodes: BTreeSet::new(), types: Vec::new(), from: Time(0), to: Time(u64::MAX), past: None }
+    }
+
+    /// Restricts the view to the past of the answer to the operation with this index.
+    #[must_use]
+    pub fn with_past_of(self, diagram: &Diagram, operation: usize) -> Self {
+        let past = past(diagram, operation);
+        // Other nodes had no influence on the answer, and need no columns.
+        let nodes = past.steps.iter().map(|step| diagram.steps[*step].node);
+        Self { nodes: nodes.chain([diagram.operations[operation].client]).collect(), past: Some(past), ..self }
     }
 
     /// Returns whether this node is shown.
@@ -119,6 +129,8 @@ pub(super) struct Line {
 pub enum DiagramLength {
     /// All lines.
     Whole,
+    /// All lines, without hints at options of `master show`, which users of the library do not have.
+    WithoutHints,
     /// For a terminal without a pager: the lines up to the moment at which the run went wrong, or else the first ones.
     Screens,
 }
@@ -182,14 +194,15 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         let text = format!("showing {EXCERPT_LINES} of {count} lines; use `| less` or --html FILE to see all\n");
         out.push_str(&paint(Tone::Faint, &text));
     }
+    let hint = |text| if length == DiagramLength::WithoutHints { "" } else { text };
     let hidden = diagram.messages.iter().filter(|message| is_heartbeat(&message.kind)).count() as u64;
     if hidden > 0 && view.types.is_empty() && view.past.is_none() {
         let count = counted(hidden, "heartbeat");
-        out.push_str(&paint(Tone::Faint, &format!("{count} omitted{HEARTBEAT_HINT}\n")));
+        out.push_str(&paint(Tone::Faint, &format!("{count} omitted{}\n", hint(HEARTBEAT_HINT))));
     }
     if !diagram.disk_calls.is_empty() && view.types.is_empty() && view.past.is_none() {
         let count = counted(diagram.disk_calls.len() as u64, "disk call");
-        out.push_str(&paint(Tone::Faint, &format!("{count} in the run{DISK_CALL_HINT}\n")));
+        out.push_str(&paint(Tone::Faint, &format!("{count} in the run{}\n", hint(DISK_CALL_HINT))));
     }
     if let Some(missing) = &diagram.missing {
         out.push_str(&paint(Tone::Loss, &format!("incomplete: {missing}\n")));

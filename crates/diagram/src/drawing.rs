@@ -12,8 +12,8 @@ use std::{env, fmt, fs, io, thread};
 use splitbrain_core::base::wrap::wrapped;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::columns::{DISK_CALL_HINT, HEARTBEAT_HINT, columns};
-use crate::{Diagram, DiagramLength, MAX_PICTURE_HEIGHT, NoteKind, View, page, past, picture};
+use crate::columns::columns;
+use crate::{Diagram, DiagramLength, MAX_PICTURE_HEIGHT, NoteKind, View, page, picture};
 
 /// The width of the text, in characters.
 const WIDTH: usize = 120;
@@ -46,8 +46,7 @@ impl Drawing {
     /// Returns the verdict, and below it the run with a column for each node.
     #[must_use]
     pub fn text(&self) -> String {
-        let columns = columns(&self.diagram, &self.view, DiagramLength::Whole, &|_, text| text.to_owned());
-        let columns = columns.replace(HEARTBEAT_HINT, "").replace(DISK_CALL_HINT, "");
+        let columns = columns(&self.diagram, &self.view, DiagramLength::WithoutHints, &|_, text| text.to_owned());
         format!("{}\n{columns}", wrapped(&self.diagram.verdict(), WIDTH))
     }
 
@@ -76,10 +75,7 @@ impl Drawing {
     pub fn why(&self) -> Option<Self> {
         let diagram = &self.diagram;
         let operation = diagram.findings.iter().find_map(|finding| finding.operation(diagram))?;
-        let past = past(diagram, operation);
-        let nodes = past.steps.iter().map(|step| diagram.steps[*step].node);
-        let nodes = nodes.chain([diagram.operations[operation].client]).collect();
-        Some(Self { view: View { nodes, past: Some(past), ..self.view.clone() }, ..self.clone() })
+        Some(Self { view: self.view.clone().with_past_of(diagram, operation), ..self.clone() })
     }
 
     /// Writes the [page](Self::page) into `target/splitbrain`, and returns its path. The file is named after the test

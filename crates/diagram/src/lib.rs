@@ -32,7 +32,7 @@ mod timeline;
 mod unnumbered;
 mod words;
 
-pub use causes::{Past, past};
+pub use causes::Past;
 pub use columns::{DiagramLength, Tone, View, columns, message_types};
 pub use comparison::{comparison_page, side_by_side};
 pub use disk_calls::{DISK_CALL_TYPE, DrawnDiskCall};
@@ -101,12 +101,6 @@ pub struct Diagram {
 }
 
 impl Diagram {
-    /// Returns whether all servers run protocols that come with splitbrain.
-    #[must_use]
-    pub fn runs_only_protocols(&self) -> bool {
-        !self.has_own_program
-    }
-
     /// Returns what the servers call their terms.
     #[must_use]
     pub fn word_for_term(&self) -> &'static str {
@@ -166,6 +160,19 @@ pub enum StepKind {
     Timer(String),
     /// The node received a control message of this type from the master, or the news whether its disk has space left.
     Control(String),
+}
+
+impl StepKind {
+    /// Returns the label of an event with which a fault of the node begins or ends.
+    fn fault_label(&self) -> Option<&str> {
+        match self {
+            Self::Died(text) | Self::Fault(text) => Some(text),
+            Self::Paused => Some("paused"),
+            Self::Resumed => Some("resumed"),
+            Self::Started { is_restart: true, .. } => Some("restarted"),
+            Self::Started { .. } | Self::Init | Self::Message | Self::Timer(_) | Self::Control(_) => None,
+        }
+    }
 }
 
 /// The cause of a step.
@@ -269,19 +276,19 @@ pub struct Note {
     pub text: String,
 }
 
-/// The kinds of notes.
+/// The kinds of notes, with their numbers in the data of the HTML report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoteKind {
     /// A command of the script began.
-    Command,
+    Command = 0,
     /// The script printed a line, or took a snapshot.
-    Output,
+    Output = 1,
     /// A partition came into force.
-    Partition,
+    Partition = 2,
     /// The run gave a warning.
-    Warning,
+    Warning = 3,
     /// An expectation of the script failed, or the run could not continue.
-    Finding,
+    Finding = 4,
 }
 
 /// The parts of a server's state that one of its steps has changed.

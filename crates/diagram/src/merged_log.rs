@@ -217,22 +217,9 @@ fn link_fault_lines(diagram: &Diagram) -> Vec<LogLine> {
 
 fn node_fault_lines(diagram: &Diagram) -> impl Iterator<Item = LogLine> {
     diagram.steps.iter().enumerate().filter_map(|(index, step)| {
-        let text = match &step.what {
-            StepKind::Died(how) => match diagram.disk_losses.get(&index) {
-                Some(losses) => format!("{how} and lost {}", DiskLoss::summary(losses)),
-                None => how.clone(),
-            },
-            StepKind::Started { is_restart: true, .. } => "restarted".to_owned(),
-            StepKind::Paused => "paused".to_owned(),
-            StepKind::Resumed => "resumed".to_owned(),
-            StepKind::Fault(fault) => fault.clone(),
-            StepKind::Started { .. }
-            | StepKind::Init
-            | StepKind::Message
-            | StepKind::Timer(_)
-            | StepKind::Control(_) => {
-                return None;
-            }
+        let text = match (&step.what, diagram.disk_losses.get(&index)) {
+            (StepKind::Died(how), Some(losses)) => format!("{how} and lost {}", DiskLoss::summary(losses)),
+            (what, _) => what.fault_label()?.to_owned(),
         };
         Some(LogLine { moment: step.moment, node: Some(step.node), source: LogSource::NodeFault(index), text })
     })

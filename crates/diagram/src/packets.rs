@@ -8,7 +8,7 @@ use splitbrain_core::ip::{IpPacket, Segment};
 use splitbrain_core::trace::packet_in_body;
 
 /// The most characters of the data that are shown.
-const LETTERS: usize = 200;
+const MAX_CHARS: usize = 200;
 /// The least length of lines of text before binary data that are taken for a header, as in HTTP or RESP.
 const LEAST_HEADER_BYTES: usize = 8;
 /// The least part of an HTTP chunk that is recognized without its end. Less may be lines of text with numbers.
@@ -56,9 +56,9 @@ fn in_words(data: &[u8]) -> String {
     }
     let all = String::from_utf8_lossy(data);
     let is_text = |c: &char| *c != '\u{fffd}' && (!c.is_control() || c.is_whitespace());
-    let text: String = all.chars().take_while(is_text).take(LETTERS).collect();
+    let text: String = all.chars().take_while(is_text).take(MAX_CHARS).collect();
     let is_whole = text.len() == data.len();
-    let is_binary = !is_whole && text.chars().count() < LETTERS;
+    let is_binary = !is_whole && text.chars().count() < MAX_CHARS;
     let header = || text.rsplit_once("\r\n").map(|(lines, _)| lines).filter(|lines| lines.len() >= LEAST_HEADER_BYTES);
     let shown = if is_binary { header().unwrap_or_default() } else { text.as_str() };
     let words: Vec<_> = shown.split_whitespace().collect();

@@ -43,7 +43,9 @@ use crate::columns::{View, message_types};
 use crate::html::{document, escaped};
 use crate::merged_log::merged_log;
 use crate::words::BOOKKEEPING;
-use crate::{Cause, Diagram, DrawnFinding, Fate, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline};
+use crate::{
+    Cause, Diagram, DrawnFinding, DrawnOperation, Fate, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline,
+};
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/style.css");
@@ -175,8 +177,7 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
 /// Returns the data of the page as JSON, which the header of this file describes.
 fn data(diagram: &Diagram, view: &View) -> String {
     let places: BTreeMap<NodeName, usize> = diagram.nodes.iter().copied().zip(0..).collect();
-    let place_of =
-        |node: Option<NodeName>| node.and_then(|node| places.get(&node)).map_or(-1, |place| number(*place as u64));
+    let place_of = |node: Option<NodeName>| nullable(node.and_then(|node| places.get(&node).copied()));
     let types = message_types(diagram);
     let type_places: BTreeMap<&str, usize> = types.iter().copied().zip(0..).collect();
     // The page leaves out messages that were never sent. Steps refer to the other ones by their indices in this list.
@@ -197,7 +198,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
         } else {
             "client"
         };
-        [fields(&(node, kind))]
+        (node, kind)
     });
     data += &table("messages", &sent, |place| {
         let message = &diagram.messages[*place];
@@ -216,11 +217,9 @@ fn data(diagram: &Diagram, view: &View) -> String {
         };
         let marks = message.marks.iter().fold(0, |marks, mark| marks | bit(mark));
         let ended = time_and_event(message.ended);
-        [
-            fields(&(places[&message.from], places[&message.to], type_places[&*message.kind], &message.body)),
-            fields(&(message.sent.at, message.sent.event, ended.0, ended.1)),
-            fields(&(fate, reason, marks, message.step.map_or(-1, |step| number(step as u64)))),
-        ]
+        let (from, to, kind) = (places[&message.from], places[&message.to], type_places[&*message.kind]);
+        let TimePoint { at, event } = message.sent;
+        (from, to, kind, &message.body, at, event, ended.0, ended.1, fate, reason, marks, nullable(message.step))
     });
     data += &table("steps", &diagram.steps, |step| {
         let (what, text) = match &step.what {
@@ -236,51 +235,39 @@ fn data(diagram: &Diagram, view: &View) -> String {
         };
         let cause = match step.cause {
             None => (0, -1),
-            Some(Cause::Message(place)) => (1, sent.binary_search(&place).map_or(-1, |place| number(place as u64))),
+            Some(Cause::Message(place)) => (1, nullable(sent.binary_search(&place).ok())),
             Some(Cause::Step(place)) => (2, number(place as u64)),
             Some(Cause::Operation(place)) => (3, number(place as u64)),
         };
         let changes = (!step.changes.is_empty()).then(|| Changes::of(&step.changes));
-        [
-            fields(&(step.moment.event, step.moment.at, places[&step.node], what, text)),
-            fields(&cause),
-            fields(&(changes,)),
-        ]
+        (step.moment.event, step.moment.at, places[&step.node], what, text, cause.0, cause.1, changes)
     });
     data += &table("operations", &diagram.operations, |operation| {
         let ended = time_and_event(operation.ended);
-        [
-            fields(&(places[&operation.client], &operation.text, operation.begun.at, operation.begun.event)),
-            fields(&ended),
-            fields(&(
-                &operation.answer,
-                u8::from(operation.outcome != TimedOutcome::Unknown),
-                operation.judgement as u8,
-                &operation.brief_answer,
-                place_of(operation.server),
-            )),
-        ]
+        let DrawnOperation { text, begun, answer, brief_answer, judgement, .. } = operation;
+        let (client, server) = (places[&operation.client], place_of(operation.server));
+        let is_known = u8::from(operation.outcome != TimedOutcome::Unknown);
+        (
+            client,
+            text,
+            begun.at,
+            begun.event,
+            ended.0,
+            ended.1,
+            answer,
+            is_known,
+            *judgement as u8,
+            brief_answer,
+            server,
+        )
     });
-    data += &table("notes", &diagram.notes, |note| {
-        let kind = match note.kind {
-            NoteKind::Command => 0,
-            NoteKind::Output => 1,
-            NoteKind::Partition => 2,
-            NoteKind::Warning => 3,
-            NoteKind::Finding => 4,
-        };
-        [fields(&(note.moment.event, note.moment.at, kind, &note.text))]
-    });
-    data += &table("log", &merged_log(diagram), |line| {
-        [fields(&(line.moment.event, place_of(line.node), line.source, &line.text))]
-    });
-    data += &table("states", &diagram.states, |state| [fields(&(state.event, places[&state.node], &state.parts))]);
+    data += &table("notes", &diagram.notes, |note| (note.moment.event, note.moment.at, note.kind as u8, &note.text));
+    data +=
+        &table("log", &merged_log(diagram), |line| (line.moment.event, place_of(line.node), line.source, &line.text));
+    data += &table("states", &diagram.states, |state| (state.event, places[&state.node], &state.parts));
     data += &table("faults", &diagram.faults, |fault| {
-        [
-            fields(&time_and_event(Some(fault.begun))),
-            fields(&time_and_event(fault.ended)),
-            fields(&(&fault.kind, &fault.text, fault.node, &fault.links)),
-        ]
+        let (begun, ended) = (time_and_event(Some(fault.begun)), time_and_event(fault.ended));
+        (begun.0, begun.1, ended.0, ended.1, &fault.kind, &fault.text, fault.node, &fault.links)
     });
     data + &disk_fields(diagram, &places) + "}"
 }
@@ -288,11 +275,9 @@ fn data(diagram: &Diagram, view: &View) -> String {
 /// Returns the fields of the data about disks. `places` has the indices of nodes.
 fn disk_fields(diagram: &Diagram, places: &BTreeMap<NodeName, usize>) -> String {
     let calls = table("diskCalls", &diagram.disk_calls, |drawn| {
-        let crash = drawn.lost_in.map_or(-1, |step| number(step as u64));
-        [
-            fields(&(drawn.moment.event, drawn.moment.at, places[&drawn.node], drawn.call.number.map_or(-1, number))),
-            fields(&(drawn.in_words(), drawn.is_ordinary(), crash)),
-        ]
+        let TimePoint { event, at } = drawn.moment;
+        let call = drawn.call.number.map_or(-1, number);
+        (event, at, places[&drawn.node], call, drawn.in_words(), drawn.is_ordinary(), nullable(drawn.lost_in))
     });
     let of_crash = |(step, losses): (&usize, &Vec<DiskLoss>)| {
         let changes: Vec<_> = losses.iter().map(ToString::to_string).collect();
@@ -304,6 +289,11 @@ fn disk_fields(diagram: &Diagram, places: &BTreeMap<NodeName, usize>) -> String 
 
 fn time_and_event(moment: Option<TimePoint>) -> (i64, i64) {
     moment.map_or((-1, -1), |moment| (number(moment.at.0), number(moment.event)))
+}
+
+/// Returns an index as the data have it: -1 stands for none.
+fn nullable(index: Option<usize>) -> i64 {
+    index.map_or(-1, |index| number(index as u64))
 }
 
 fn number(number: u64) -> i64 {
@@ -337,15 +327,8 @@ impl Changes {
     }
 }
 
-/// Returns a table as a field of the data, with a row for each item. A row is one flat list of fields, which `row`
-/// returns in groups.
-fn table<T, const GROUPS: usize>(name: &str, items: &[T], row: impl Fn(&T) -> [String; GROUPS]) -> String {
-    let rows: Vec<_> = items.iter().map(|item| format!("[{}]", row(item).join(","))).collect();
-    format!(",\"{name}\":[{}]", rows.join(","))
-}
-
-/// Returns the fields of a tuple as JSON, separated by commas, without the brackets around them.
-fn fields(tuple: &impl Serialize) -> String {
-    let list = serde_json::to_string(tuple).expect("fields are representable in JSON");
-    list[1..list.len() - 1].to_owned()
+/// Returns a table as a field of the data. `row` returns the tuple for an item.
+fn table<'a, T, Row: Serialize>(name: &str, items: &'a [T], row: impl Fn(&'a T) -> Row) -> String {
+    let rows: Vec<_> = items.iter().map(row).collect();
+    format!(",\"{name}\":{}", serde_json::to_string(&rows).expect("rows are representable in JSON"))
 }

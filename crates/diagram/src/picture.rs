@@ -7,7 +7,6 @@
 mod layout;
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use layout::{Layout, ROW, TEXT_LINE};
 use splitbrain_core::base::{NodeName, decimal};
@@ -30,11 +29,11 @@ const COLUMN: usize = 190;
 /// The least width of a picture, which its verdict needs.
 const LEAST_WIDTH: usize = 560;
 /// The width of a character, on average.
-const LETTER: usize = 7;
+const CHAR_WIDTH: usize = 7;
 /// The most characters of a string at a node or an arrow.
-const LETTERS: usize = 26;
+const MAX_CHARS: usize = 26;
 /// The most characters of the text of a message that fit between the lines of two nodes.
-const GAP_CHARACTERS: usize = COLUMN / (LETTER - 1) - 1;
+const GAP_CHARACTERS: usize = COLUMN / (CHAR_WIDTH - 1) - 1;
 /// The most rows of the verdict.
 const VERDICT_ROWS: usize = 4;
 
@@ -48,7 +47,7 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     let layout = Layout::of(diagram, view);
     // A label of the last node needs a whole column on its right.
     let width = (MARGIN + COLUMN * layout.nodes.len() + COLUMN / 2).max(LEAST_WIDTH);
-    let verdict = in_rows(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
+    let verdict = in_rows(&diagram.verdict(), width / (CHAR_WIDTH + 1), VERDICT_ROWS);
     let top = (verdict.len() + 3) * (TEXT_LINE + 3);
     let height = top + layout.height + ROW;
     if height > MAX_PICTURE_HEIGHT {
@@ -56,9 +55,9 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     }
     let mut canvas =
         Canvas { layout: &layout, width, top, shapes: String::new(), texts: String::new(), taken: Vec::new() };
-    canvas.text("strong", (10, TEXT_LINE + 3), &clipped(title, width / (LETTER + 1)));
+    canvas.text("strong", 10, TEXT_LINE + 3, &clipped(title, width / (CHAR_WIDTH + 1)));
     for (row, text) in verdict.iter().enumerate() {
-        canvas.text(&format!("verdict {}", diagram.verdict_class()), (10, (row + 2) * (TEXT_LINE + 3)), text);
+        canvas.text(&format!("verdict {}", diagram.verdict_class()), 10, (row + 2) * (TEXT_LINE + 3), text);
     }
     for fault in &diagram.faults {
         canvas.fault(fault);
@@ -94,7 +93,7 @@ pub fn is_far_too_high(mut beginning: Diagram, view: &View) -> bool {
 /// Returns the middle nearest to `x` for a string that crosses no line of a node. `half` is half of its width.
 fn between_lines(x: usize, half: usize) -> usize {
     let left = x - x.saturating_sub(MARGIN + COLUMN / 2) % COLUMN;
-    let distance = (half + LETTER).min(COLUMN / 2);
+    let distance = (half + CHAR_WIDTH).min(COLUMN / 2);
     x.clamp(left + distance, left + COLUMN - distance)
 }
 
@@ -119,21 +118,15 @@ impl Canvas<'_> {
         self.top + self.layout.dots[&(moment, Some(node))].top + TEXT_LINE
     }
 
-    fn shape(&mut self, shape: std::fmt::Arguments<'_>) {
-        writeln!(self.shapes, "{shape}").expect("a string takes any text");
-    }
-
-    fn text(&mut self, class: &str, (x, y): (usize, usize), text: &str) {
-        let text = escaped(text);
-        writeln!(self.texts, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>")
-            .expect("a string takes any text");
+    fn text(&mut self, class: &str, x: usize, y: usize, text: &str) {
+        self.texts += &format!("<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{}</text>\n", escaped(text));
     }
 
     fn nodes(&mut self, height: usize) {
         for &node in &self.layout.nodes {
             let (x, y) = (self.x(node), self.top - 6);
-            self.text("node", (x, y - 4), &node.to_string());
-            self.shape(format_args!("<line x1=\"{x}\" y1=\"{y}\" x2=\"{x}\" y2=\"{height}\"/>"));
+            self.text("node", x, y - 4, &node.to_string());
+            self.shapes += &format!("<line x1=\"{x}\" y1=\"{y}\" x2=\"{x}\" y2=\"{height}\"/>\n");
         }
     }
 
@@ -149,7 +142,7 @@ impl Canvas<'_> {
         let (y, height, text) = (self.top + from, to - from, escaped(&fault.text));
         for (x, width) in grounds {
             let place = format!("x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\"");
-            self.shape(format_args!("<rect {place} fill=\"url(#f)\"><title>{text}</title></rect>"));
+            self.shapes += &format!("<rect {place} fill=\"url(#f)\"><title>{text}</title></rect>\n");
         }
     }
 
@@ -165,7 +158,7 @@ impl Canvas<'_> {
                 _ => ("message wrong", self.broken_arrow(message), Some("in flight")),
             };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let room = LETTERS.min(GAP_CHARACTERS.saturating_sub(remark.len()));
+            let room = MAX_CHARS.min(GAP_CHARACTERS.saturating_sub(remark.len()));
             let text = clipped(&body_in_words(&message.kind, &message.body), room) + &remark;
             // A message to several nodes has its text only at one of its lines.
             let name = (message.sent, message.from, text.clone());
@@ -177,7 +170,7 @@ impl Canvas<'_> {
 
     /// Writes a centred text at the first of these places where it covers no other. Returns whether there is one.
     fn label(&mut self, class: &str, places: &[(usize, usize)], text: &str) -> bool {
-        let half = text.chars().count() * (LETTER - 1) / 2;
+        let half = text.chars().count() * (CHAR_WIDTH - 1) / 2;
         let is_free = |(x, y): &(usize, usize)| {
             let is_apart = |(left, right, line): &(usize, usize, usize)| {
                 x + half < *left || *x > right + half || line.abs_diff(*y) >= TEXT_LINE - 4
@@ -187,7 +180,7 @@ impl Canvas<'_> {
         let mut places = places.iter().map(|(x, y)| (between_lines(*x, half), *y));
         let Some((x, y)) = places.find(is_free) else { return false };
         self.taken.push((x.saturating_sub(half), x + half, y));
-        self.text(class, (x, y), text);
+        self.text(class, x, y, text);
         true
     }
 
@@ -195,9 +188,9 @@ impl Canvas<'_> {
     fn arrow(&mut self, message: &DrawnMessage, ended: TimePoint) -> Vec<(usize, usize)> {
         let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
         let (x2, y2) = (self.x(message.to), self.y(ended, message.to));
-        self.shape(format_args!(
-            "<line class=\"arrow\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"
-        ));
+        self.shapes += &format!(
+            "<line class=\"arrow\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>\n"
+        );
         let length = x1.abs_diff(x2).max(1);
         let places = (COLUMN / 2..length.max(COLUMN)).step_by(COLUMN).flat_map(|part| {
             let (x, y) =
@@ -211,9 +204,9 @@ impl Canvas<'_> {
     fn broken_arrow(&mut self, message: &DrawnMessage) -> Vec<(usize, usize)> {
         let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
         let (x2, y2) = ((x1 * 2 + self.x(message.to) * 3) / 5, y1 + ROW / 2);
-        self.shape(format_args!("<line class=\"lost\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"));
+        self.shapes += &format!("<line class=\"lost\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>\n");
         if matches!(message.fate, Fate::Lost(_)) {
-            self.shape(format_args!("<path d=\"M{} {}l8 8m0-8l-8 8\"/>", x2 - 4, y2 - 4));
+            self.shapes += &format!("<path d=\"M{} {}l8 8m0-8l-8 8\"/>\n", x2 - 4, y2 - 4);
         }
         self.taken.push((x2 - 4, x2 + 4, y2 + 4));
         vec![(x2, y2 + TEXT_LINE + 1), (x2, y2 + 2 * TEXT_LINE), (x2, y2 - TEXT_LINE / 2)]
@@ -225,19 +218,19 @@ impl Canvas<'_> {
         for (&(moment, node), dot) in &self.layout.dots {
             let y = self.top + dot.top + TEXT_LINE;
             if last.replace(moment.at) != Some(moment.at) {
-                self.text("time", (4, y + 4), &format!("{}s", decimal(moment.at.0, 6)));
+                self.text("time", 4, y + 4, &format!("{}s", decimal(moment.at.0, 6)));
             }
             let (x, chars) = match node {
-                Some(node) => (self.x(node), LETTERS),
-                None => (MARGIN - 8, (self.width - MARGIN) / LETTER),
+                Some(node) => (self.x(node), MAX_CHARS),
+                None => (MARGIN - 8, (self.width - MARGIN) / CHAR_WIDTH),
             };
             if node.is_some() {
-                self.shape(format_args!("<circle cx=\"{x}\" cy=\"{y}\" r=\"3\"/>"));
+                self.shapes += &format!("<circle cx=\"{x}\" cy=\"{y}\" r=\"3\"/>\n");
             }
             for (row, (text, class)) in dot.labels.iter().enumerate() {
                 let (text, y) = (clipped(text, chars), y + 4 + row * TEXT_LINE);
-                self.taken.push((x, x + 8 + text.chars().count() * LETTER, y));
-                self.text(class, (x + 8, y), &text);
+                self.taken.push((x, x + 8 + text.chars().count() * CHAR_WIDTH, y));
+                self.text(class, x + 8, y, &text);
             }
         }
     }

@@ -19,7 +19,7 @@ use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTr
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
 use splitbrain_core::wire::program_disk::DiskCall;
-use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
+use splitbrain_core::wire::{ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 
 use crate::causes::missed_write;
@@ -240,16 +240,12 @@ impl Reader {
         let Some(index) = self.commands.remove(&line.number) else { return };
         let operation = &mut self.diagram.operations[index];
         let output = line.output.as_deref().unwrap_or_default().trim_end();
-        let how = match line.code {
-            Some(0) => None,
-            Some(code) => Some(format!("exit code {code}")),
-            None => Some("terminated without an exit code".to_owned()),
+        let (outcome, how) = match line.code {
+            Some(0) => (TimedOutcome::Succeeded, None),
+            Some(code) => (TimedOutcome::Failed, Some(format!("exit code {code}"))),
+            None => (TimedOutcome::Unknown, Some("terminated without an exit code".to_owned())),
         };
-        operation.outcome = match line.code {
-            Some(0) => TimedOutcome::Succeeded,
-            Some(_) => TimedOutcome::Failed,
-            None => TimedOutcome::Unknown,
-        };
+        operation.outcome = outcome;
         let output = (!output.is_empty() || how.is_none()).then(|| printed::on_one_line(output).into_owned());
         operation.answer = how.into_iter().chain(output).collect::<Vec<_>>().join(", ");
         operation.brief_answer.clone_from(&operation.answer);
@@ -667,25 +663,18 @@ impl Reader {
         let (Some(number), Some(answer)) = (self.operations.remove(&client), line.answer) else { return Ok(()) };
         let operation = &mut self.diagram.operations[number];
         (operation.ended, operation.server) = (Some(moment), line.server);
-        let completion = if kind_of(answer.get())? == "error" {
-            let error = serde_json::from_str::<ErrorBody>(answer.get())?;
-            operation.outcome = outcome_of_error(Some(error.code));
-            Completion::Error(error)
+        if kind_of(answer.get())? == "error" {
+            let ErrorBody { code, text, .. } = serde_json::from_str(answer.get())?;
+            operation.outcome = outcome_of_error(Some(code));
+            operation.answer = code.err_name();
+            operation.brief_answer =
+                if name_of(code).is_some() { code.err_name() } else { error_in_words(code, &text) };
         } else {
+            let InvokeOk { value, .. } = serde_json::from_str(answer.get())?;
             operation.outcome = TimedOutcome::Succeeded;
-            Completion::Ok(serde_json::from_str::<InvokeOk>(answer.get())?)
-        };
-        operation.answer = match &completion {
-            Completion::Ok(InvokeOk { value: Some(value), .. }) => {
-                printed::on_one_line(&value.to_string()).into_owned()
-            }
-            Completion::Ok(_) => "success".to_owned(),
-            Completion::Error(error) => error.code.err_name(),
-        };
-        operation.brief_answer = match &completion {
-            Completion::Error(error) if name_of(error.code).is_none() => error_in_words(error.code, &error.text),
-            Completion::Error(_) | Completion::Ok(_) => operation.answer.clone(),
-        };
+            operation.answer = value.map_or("success".into(), |value| printed::on_one_line(&value.to_string()).into());
+            operation.brief_answer.clone_from(&operation.answer);
+        }
         Ok(())
     }
 }

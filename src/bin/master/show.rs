@@ -15,7 +15,7 @@ use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
     DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
-    Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram, read_states,
+    Tone, View, columns, comparison_page, log_as_text, message_types, page, picture, read_diagram, read_states,
     side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
@@ -322,7 +322,7 @@ fn add_states(
     folder: &Path,
     interruption: &Interruption,
 ) -> Result<(), Failure> {
-    let in_process = diagram.runs_only_protocols();
+    let in_process = !diagram.has_own_program;
     let attempt = |assumed: Revision| {
         // Each attempt needs empty disks.
         let nodes = folder.join(format!("replayed-{}", assumed.name()));
@@ -396,11 +396,7 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
         view.to = operation.ended.map_or(diagram.end, |ended| ended.at);
     }
     if let Some(text) = &arguments.why {
-        let past = past(diagram, find_operation(diagram, text, "--why")?);
-        let nodes = past.steps.iter().map(|step| diagram.steps[*step].node);
-        // Other nodes had no influence on the answer, and need no columns.
-        view.nodes = nodes.chain([diagram.operations[past.operation].client]).collect();
-        view.past = Some(past);
+        view = view.with_past_of(diagram, find_operation(diagram, text, "--why")?);
     }
     Ok(view)
 }

@@ -25,7 +25,7 @@ const FOLDED_LINES: usize = 500;
 /// The most lines of each run from the first difference on.
 const LINES_AFTER: usize = 1500;
 /// The most characters that are shown of a line.
-const LETTERS: usize = 240;
+const MAX_CHARS: usize = 240;
 /// The short names of the runs.
 const SIDES: [&str; 2] = ["A", "B"];
 
@@ -73,7 +73,7 @@ fn trim_end(alignment: &mut Alignment<'_>, lines: [&[Line]; 2]) -> String {
 /// Returns the name and the verdict of a run.
 fn head(diagram: &Diagram, name: &str, side: &str) -> String {
     let (class, verdict) = (diagram.verdict_class(), diagram.verdict());
-    let (name, verdict) = (escaped(name), escaped(&beginning(&verdict, LETTERS)));
+    let (name, verdict) = (escaped(name), escaped(&beginning(&verdict, MAX_CHARS)));
     format!(
         "<div><h1><b>{side}</b> <span class=\"text\">{name}</span></h1>\
          <p class=\"text {class}\" title=\"{verdict}\">{verdict}</p></div>"
@@ -260,10 +260,10 @@ fn texts(row: &Row<'_>) -> [String; 2] {
     let text = |line: &Line| line.node.map_or_else(|| line.text.clone(), |node| format!("{node} {}", line.text));
     let texts = row.lines.map(|line| line.map(text).unwrap_or_default());
     let common = texts[0].chars().zip(texts[1].chars()).take_while(|(one, other)| one == other).count();
-    let (context, is_far) = (LETTERS / 4, common > LETTERS * 3 / 4 && texts[0] != texts[1]);
+    let (context, is_far) = (MAX_CHARS / 4, common > MAX_CHARS * 3 / 4 && texts[0] != texts[1]);
     texts.map(|text| match text.char_indices().nth(common.saturating_sub(context)) {
-        Some((rest, _)) if is_far => beginning(&text, context) + &beginning(&text[rest..], LETTERS - context),
-        Some(_) | None => beginning(&text, LETTERS),
+        Some((rest, _)) if is_far => beginning(&text, context) + &beginning(&text[rest..], MAX_CHARS - context),
+        Some(_) | None => beginning(&text, MAX_CHARS),
     })
 }
 

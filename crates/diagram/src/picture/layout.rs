@@ -82,17 +82,9 @@ impl<'d> Layout<'d> {
             if view.past.as_ref().is_some_and(|past| !past.steps.contains(&index)) {
                 continue;
             }
-            let event = match &step.what {
-                StepKind::Died(text) | StepKind::Fault(text) => Some((text.clone(), "warning")),
-                StepKind::Paused => Some(("paused".to_owned(), "warning")),
-                StepKind::Resumed => Some(("resumed".to_owned(), "state")),
-                StepKind::Started { is_restart: true, .. } => Some(("restarted".to_owned(), "state")),
-                StepKind::Started { .. }
-                | StepKind::Init
-                | StepKind::Message
-                | StepKind::Timer(_)
-                | StepKind::Control(_) => None,
-            };
+            let is_recovery = matches!(step.what, StepKind::Resumed | StepKind::Started { .. });
+            let class = if is_recovery { "state" } else { "warning" };
+            let event = step.what.fault_label().map(|text| (text.to_owned(), class));
             let changes = match step.what {
                 StepKind::Init => Vec::new(),
                 _ => changes_in_words(&step.changes, diagram.word_for_term()),
