@@ -1,7 +1,5 @@
 //! Runs a script in memory.
 
-use std::collections::BTreeMap;
-
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
@@ -10,8 +8,8 @@ use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
 use splitbrain_sim::cluster::{InMemory, Interruption};
 use splitbrain_sim::experiment::{
-    self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, Transcript, check, own_program,
-    parse_checked, run_script_with_promises,
+    RunOptions, Script, SnapshotOutput, Statement, Transcript, check, own_program, parse_checked,
+    run_script_with_promises,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -82,18 +80,35 @@ impl ScriptRun {
 
     /// Executes the run. `broken` gets the first invariant that does not hold, of which the outcome says nothing.
     pub fn execute(&self, broken: &FirstFailure, observer: Option<Box<dyn Observer>>) -> Outcome {
-        let observers = ServerInvariant::watch(&self.invariants, broken).into_iter().chain(observer);
-        match read(self.name(), &self.script, self.options.protocol) {
-            Ok(script) => carried_out(&script, self, observers),
-            Err(errors) => Outcome {
-                verdict: Verdict::Mistake,
-                printed: String::new(),
-                transcript: String::new(),
-                snapshots: BTreeMap::new(),
-                reported: format!("{errors}\n"),
-                gaps: Vec::new(),
-                source: DrawingSource::default(),
-            },
+        let (printed, transcript, stderr) = (Memory::default(), Memory::default(), Memory::default());
+        let snapshots = TakenSnapshots::default();
+        let mut observers: Vec<Box<dyn Observer>> = vec![
+            Box::new(Transcript::new(Sink::new("the transcript", transcript.clone()), SnapshotOutput::Separate)),
+            Box::new(snapshots.clone()),
+        ];
+        observers.extend(ServerInvariant::watch(&self.invariants, broken).into_iter().chain(observer));
+        let options = RunOptions {
+            seed: self.options.seed,
+            protocol: self.options.protocol,
+            out: Sink::new("standard output", printed.clone()),
+            err: Sink::new("standard error", stderr.clone()),
+            ..RunOptions::silent(Box::new(InMemory), &Interruption::default())
+        };
+        let (verdict, gaps, reported) = match read(self.name(), &self.script, self.options.protocol) {
+            Ok(script) => {
+                let outcome = run_script_with_promises(&script, options, observers, self.switches.promises());
+                (outcome.verdict, outcome.gaps, stderr.text())
+            }
+            Err(errors) => (Verdict::Mistake, Vec::new(), format!("{errors}\n")),
+        };
+        Outcome {
+            verdict,
+            printed: printed.text(),
+            transcript: transcript.text(),
+            snapshots: snapshots.texts(),
+            reported,
+            gaps,
+            source: DrawingSource::default(),
         }
     }
 }
@@ -113,40 +128,4 @@ fn starts_a_process(statement: &Statement) -> Diagnostic {
     Diagnostic::new("`run` starts a process, which an in-memory run cannot do", statement.place)
         .label("not supported in an in-memory run")
         .help("remove this line, or run the script with `master`")
-}
-
-fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item = Box<dyn Observer>>) -> Outcome {
-    let (printed, transcript, reported) = (Memory::default(), Memory::default(), Memory::default());
-    let sink = |name: &str, memory: &Memory| Sink::new(name, memory.clone());
-    let taken = TakenSnapshots::default();
-    let readers: [Box<dyn Observer>; 2] = [
-        Box::new(Transcript::new(sink("the transcript", &transcript), SnapshotOutput::Separate)),
-        Box::new(taken.clone()),
-    ];
-    let err = sink("standard error", &reported);
-    let ScriptOutcome { verdict, gaps, .. } = run_script_with_promises(
-        script,
-        experiment::RunOptions {
-            seed: run.options.seed,
-            protocol: run.options.protocol,
-            form: OutputForm::Plain,
-            snapshots: SnapshotOutput::Printed,
-            on_finding: OnFinding::Continue,
-            spawner: Box::new(InMemory),
-            interruption: Interruption::default(),
-            out: sink("standard output", &printed),
-            err,
-        },
-        readers.into_iter().chain(observers),
-        run.switches.promises(),
-    );
-    Outcome {
-        verdict,
-        printed: printed.text(),
-        transcript: transcript.text(),
-        snapshots: taken.texts(),
-        reported: reported.text(),
-        gaps,
-        source: DrawingSource::default(),
-    }
 }

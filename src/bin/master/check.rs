@@ -21,23 +21,6 @@ use crate::common::{Failure, conclude, is_standard_input, listen, print, print_f
 /// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
 
-/// The options of the user for all histories.
-struct CheckOptions<'a> {
-    model: Option<ModelName>,
-    workload: Option<&'static str>,
-    promise: Option<Promise>,
-    initial: Option<&'a str>,
-    with_order: bool,
-    is_over: &'a dyn Fn() -> bool,
-}
-
-/// The consistency that clients were promised.
-#[derive(Clone, Copy)]
-enum Promise {
-    Operations(Guarantee),
-    Transactions(ConsistencyModel),
-}
-
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
     if let Some(parent) = arguments.parent {
@@ -87,17 +70,15 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
 fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, Failure> {
     let interruption = Interruption::default();
     let is_over = || interruption.early_end().is_some();
-    let options = CheckOptions::of(arguments, &is_over);
     for path in &arguments.histories {
         let path = history_in(path);
         let limit = arguments.limits.limit(&interruption)?;
         // To free a large history takes a second, so it stays until its verdict is out.
-        let mut parts = read(&path).and_then(|text| options.parse(text));
+        let mut parts = read(&path).and_then(|text| parse(arguments, text));
         let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
         let judged = match &mut parts {
-            Ok(parts) => {
-                options.judge(&path, parts).map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect())
-            }
+            Ok(parts) => judge_parts(arguments, &path, parts, &is_over)
+                .map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect()),
             Err(reason) => Err(reason.clone()),
         };
         drop(limit);
@@ -153,85 +134,72 @@ fn named<T: Copy>(names: &[(&str, T)], name: Option<&str>) -> Option<T> {
     names.iter().find(|(known, _)| Some(*known) == name).map(|(_, meaning)| *meaning)
 }
 
-impl<'a> CheckOptions<'a> {
-    fn of(arguments: &'a CheckArguments, is_over: &'a dyn Fn() -> bool) -> Self {
-        let (model, promise) = (arguments.model.as_deref(), arguments.consistency.as_deref());
-        Self {
-            model: named(&ModelName::ALL, model),
-            workload: named(&MODELS, model),
-            promise: named(&Guarantee::ALL, promise)
-                .map(Promise::Operations)
-                .or_else(|| promise.and_then(ConsistencyModel::named).map(Promise::Transactions)),
-            initial: arguments.initial.as_deref(),
-            with_order: arguments.order,
-            is_over,
-        }
+/// Reads a history, and divides it.
+fn parse(arguments: &CheckArguments, text: String) -> Result<HistoryParts, String> {
+    let model = named(&ModelName::ALL, arguments.model.as_deref());
+    let workload = named(&MODELS, arguments.model.as_deref());
+    let (mut history, warnings) = SavedHistory::read_with_warnings(&text).map_err(|error| error.to_string())?;
+    drop(text);
+    // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
+    // operations of other clients on their keys. A history of another tool has only one kind.
+    let mut own_calls = history.is_own.then(|| on_keys(&history.calls));
+    if let (Some(calls), None) = (&mut own_calls, model) {
+        drop_durable_keys(calls);
     }
+    let workloads = match model {
+        Some(_) => Vec::new(),
+        None => workloads_of(&mut history, workload).map_err(|error| error.to_string())?,
+    };
+    let is_one_workload = workloads.len() == 1 && history.calls.iter().all(|call| call.on_key().is_none());
+    let calls = own_calls.unwrap_or(history.calls);
+    Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, warnings })
+}
 
-    /// Reads a history, and divides it.
-    fn parse(&self, text: String) -> Result<HistoryParts, String> {
-        let (mut history, warnings) = SavedHistory::read_with_warnings(&text).map_err(|error| error.to_string())?;
-        drop(text);
-        // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
-        // operations of other clients on their keys. A history of another tool has only one kind.
-        let mut own_calls = history.is_own.then(|| on_keys(&history.calls));
-        if let (Some(calls), None) = (&mut own_calls, self.model) {
-            drop_durable_keys(calls);
+/// Judges the requests of workloads, and the single operations of other clients.
+fn judge_parts(
+    arguments: &CheckArguments,
+    path: &Path,
+    history: &mut HistoryParts,
+    is_over: &dyn Fn() -> bool,
+) -> Result<Vec<HistoryVerdict>, String> {
+    let initial = arguments.initial.as_deref();
+    let guarantee = named(&Guarantee::ALL, arguments.consistency.as_deref());
+    let level = arguments.consistency.as_deref().and_then(ConsistencyModel::named);
+    let mut parts = Vec::new();
+    for workload in &mut history.workloads {
+        // In a run of splitbrain the keys of a workload are new.
+        if !history.is_own
+            && let Some(state) = initial
+        {
+            workload.begin_with(state).map_err(|reason| format!("--initial: {reason}"))?;
         }
-        let workloads = match self.model {
-            Some(_) => Vec::new(),
-            None => workloads_of(&mut history, self.workload).map_err(|error| error.to_string())?,
-        };
-        let is_one_workload = workloads.len() == 1 && history.calls.iter().all(|call| call.on_key().is_none());
-        let calls = own_calls.unwrap_or(history.calls);
-        Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, warnings })
+        if guarantee.is_some() {
+            return Err(
+                "--consistency: this model applies to single operations, but the history is from a workload".into()
+            );
+        }
+        let (verdict, text) = workload.judge(level);
+        parts.push(HistoryVerdict::new(verdict, text));
     }
-
-    /// Judges the requests of workloads, and the single operations of other clients.
-    fn judge(&self, path: &Path, history: &mut HistoryParts) -> Result<Vec<HistoryVerdict>, String> {
-        let mut parts = Vec::new();
-        for workload in &mut history.workloads {
-            // In a run of splitbrain the keys of a workload are new.
-            if !history.is_own
-                && let Some(state) = self.initial
-            {
-                workload.begin_with(state).map_err(|reason| format!("--initial: {reason}"))?;
-            }
-            let level = match self.promise {
-                Some(Promise::Transactions(level)) => Some(level),
-                None => None,
-                Some(Promise::Operations(_)) => {
-                    return Err("--consistency: this model applies to single operations, but the history is from a \
-                         workload"
-                        .to_owned());
-                }
-            };
-            let (verdict, text) = workload.judge(level);
-            parts.push(HistoryVerdict::new(verdict, text));
-        }
-        if parts.is_empty() && self.workload.is_some() {
-            return Err("--model: the history has no operations for this model".to_owned());
-        }
-        let calls = &history.calls;
-        if calls.is_empty() {
-            return if parts.is_empty() { Err(HistoryError::Empty.to_string()) } else { Ok(parts) };
-        }
-        let guarantee = match self.promise {
-            Some(Promise::Operations(guarantee)) => guarantee,
-            None => Guarantee::default(),
-            Some(Promise::Transactions(_)) => {
-                return Err("--consistency: this model applies to transactions, but the history has none".to_owned());
-            }
-        };
-        // The same requests would only show the same violation again.
-        if history.is_one_workload && parts.iter().any(|part| part.verdict == Verdict::Failed) {
-            return Ok(parts);
-        }
-        let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());
-        let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
-        let Self { model, initial, with_order, .. } = *self;
-        let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order };
-        parts.push(judge(calls, &question, &Budget::until(self.is_over)).map_err(|error| error.to_string())?);
-        Ok(parts)
+    if parts.is_empty() && named(&MODELS, arguments.model.as_deref()).is_some() {
+        return Err("--model: the history has no operations for this model".to_owned());
     }
+    let calls = &history.calls;
+    if calls.is_empty() {
+        return if parts.is_empty() { Err(HistoryError::Empty.to_string()) } else { Ok(parts) };
+    }
+    if guarantee.is_none() && level.is_some() {
+        return Err("--consistency: this model applies to transactions, but the history has none".to_owned());
+    }
+    // The same requests would only show the same violation again.
+    if history.is_one_workload && parts.iter().any(|part| part.verdict == Verdict::Failed) {
+        return Ok(parts);
+    }
+    let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());
+    let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
+    let model = named(&ModelName::ALL, arguments.model.as_deref());
+    let guarantee = guarantee.unwrap_or_default();
+    let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order: arguments.order };
+    parts.push(judge(calls, &question, &Budget::until(is_over)).map_err(|error| error.to_string())?);
+    Ok(parts)
 }

@@ -26,9 +26,9 @@ pub struct Judged {
     pub parts: Result<Vec<(Verdict, String)>, String>,
 }
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the process is waited for after the limit: it may have found a violation, and only lack the details.
-const LOOKS_AFTER_LIMIT: u32 = 8;
+const POLLS_AFTER_LIMIT: u32 = 8;
 
 /// Judges the histories of a command line, one after the other.
 pub struct CheckProcess<'a> {
@@ -55,22 +55,22 @@ impl<'a> CheckProcess<'a> {
         }
         self.asked += 1;
         let (child, lines) = self.running.as_mut().expect("it was started");
-        let mut late_looks = 0;
-        while late_looks < LOOKS_AFTER_LIMIT {
-            match lines.recv_timeout(BETWEEN_LOOKS) {
+        let mut late_polls = 0;
+        while late_polls < POLLS_AFTER_LIMIT {
+            match lines.recv_timeout(POLL_INTERVAL) {
                 _ if interruption.happened() => return Ok(None),
                 Ok(line) => return Ok(Some(serde_json::from_str(&line)?)),
-                Err(RecvTimeoutError::Timeout) => late_looks += u32::from(interruption.early_end().is_some()),
+                Err(RecvTimeoutError::Timeout) => late_polls += u32::from(interruption.early_end().is_some()),
                 Err(RecvTimeoutError::Disconnected) => break,
             }
         }
-        let is_late = late_looks == LOOKS_AFTER_LIMIT;
+        let is_late = late_polls == POLLS_AFTER_LIMIT;
         if is_late {
             child.kill()?;
         }
         let (child, _) = self.running.take().expect("it was started");
         let end = child.wait_with_output()?;
-        let said = String::from_utf8_lossy(&end.stderr);
+        let stderr = String::from_utf8_lossy(&end.stderr);
         let reason = match (end.status.signal(), self.arguments.limits.run) {
             (_, Some(seconds)) if is_late || end.status.code() == Some(Verdict::Undecided.exit_code().into()) => {
                 format!("the check reached its limit of {seconds} s of real time (--wall-limit)")
@@ -78,11 +78,15 @@ impl<'a> CheckProcess<'a> {
             (Some(SIGINT | SIGTERM | SIGHUP), _) => return Ok(None),
             (Some(SIGKILL), _) => "the check was killed, possibly because the machine ran out of memory".to_owned(),
             // With these words Rust ends a process whose allocation has failed.
-            _ if said.contains("memory allocation of") => {
+            _ if stderr.contains("memory allocation of") => {
                 "the check ran out of memory; allow more memory, or check a shorter history".to_owned()
             }
             _ => {
-                return Err(io::Error::other(format!("the subprocess ended with {}\n{}", end.status, said.trim_end())));
+                return Err(io::Error::other(format!(
+                    "the subprocess ended with {}\n{}",
+                    end.status,
+                    stderr.trim_end()
+                )));
             }
         };
         Ok(Some(Judged { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))

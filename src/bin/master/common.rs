@@ -1,7 +1,7 @@
 //! Functions that several subcommands share: they read scripts, report errors, print, and start nodes.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, IsTerminal as _, Read, Write as _};
+use std::io::{self, BufRead, BufReader, IsTerminal as _, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
 use splitbrain_golden::{Mode, SCRIPTS};
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
 use splitbrain_record::TRACE;
@@ -54,12 +55,7 @@ pub fn read_source(
     extent: Extent,
 ) -> Result<(Source, Vec<u8>), Failure> {
     let name = name_of(path);
-    // One byte over the limit is enough to know that it is exceeded.
-    let bound = limits::SCRIPT_BYTES as u64 + 1;
-    let read = |input: &mut dyn BufRead| {
-        let is_whole = extent == Extent::Whole || can_be_read_again(path);
-        if is_whole { read_to_end(input.take(bound)) } else { read_to_exit(input.take(bound), notation) }
-    };
+    let extent = if can_be_read_again(path) { Extent::Whole } else { extent };
     let waits = Waits::default();
     if !can_be_read_again(path) {
         announce(&waits)?;
@@ -68,8 +64,8 @@ pub fn read_source(
     let result = match path.filter(|path| !is_standard_input(Some(path))) {
         Some(path) if !path.exists() => return Err(missing(&name)),
         Some(path) if path.is_dir() => return Err(folder(path)),
-        Some(path) => fs::File::open(path).and_then(|file| read(&mut BufReader::new(file))),
-        None => read(&mut io::stdin().lock()),
+        Some(path) => fs::File::open(path).and_then(|file| read_script(&mut BufReader::new(file), notation, extent)),
+        None => read_script(&mut io::stdin().lock(), notation, extent),
     };
     let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
     let mut source = Source::from_bytes(name, bytes.clone())?;
@@ -77,15 +73,15 @@ pub fn read_source(
     Ok((source, bytes))
 }
 
-fn read_to_end(mut input: impl Read) -> io::Result<Vec<u8>> {
+/// Reads a script, or its lines up to the one that ends a script in lines. In YAML such a line has no meaning.
+fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: Extent) -> io::Result<Vec<u8>> {
+    // One byte over the limit is enough to know that it is exceeded.
+    let mut input = input.take(limits::SCRIPT_BYTES as u64 + 1);
     let mut bytes = Vec::new();
-    input.read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
-
-/// Reads lines up to the one that ends a script in lines. In YAML such a line has no meaning.
-fn read_to_exit(mut input: impl BufRead, mut notation: Option<Notation>) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
+    if extent == Extent::Whole {
+        input.read_to_end(&mut bytes)?;
+        return Ok(bytes);
+    }
     loop {
         let begin = bytes.len();
         if input.read_until(b'\n', &mut bytes)? == 0 {
@@ -145,6 +141,15 @@ pub fn tell(text: impl std::fmt::Display) {
     let _ = writeln!(standard_error(), "{text}");
 }
 
+/// Prints a failure of the environment, and returns its verdict.
+#[expect(clippy::needless_pass_by_value, reason = "it is given to `unwrap_or_else`")]
+pub fn explain(failure: SystemError) -> Verdict {
+    if !failure.is_closed_output() {
+        tell(format_args!("error: {failure}"));
+    }
+    Verdict::Environment
+}
+
 /// Listens for signals, and tells the user of long waits.
 pub fn listen() -> Result<Interruption, SystemError> {
     let interruption = listen_for_signals()?;
@@ -196,6 +201,14 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
 /// Removes a directory when the returned value is dropped, or when the master ends in any other way.
 pub fn remove_at_exit(folder: &Path, interruption: &Interruption) -> Removal {
     Removal::at_exit(interruption, folder, PathBuf::from(OWN_PROGRAM))
+}
+
+/// Creates a temporary directory that is [removed at exit](remove_at_exit).
+pub fn scratch_directory(interruption: &Interruption) -> Result<(TemporaryDirectory, Removal), SystemError> {
+    let directory =
+        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let removal = remove_at_exit(directory.path(), interruption);
+    Ok((directory, removal))
 }
 
 /// Returns what starts nodes: in the master's memory, or as processes that keep their files in the directory `nodes`.

@@ -1,22 +1,19 @@
 //! `master compare`: runs one script under several protocols, and prints their metrics side by side.
 
-use std::io;
-
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::trace::{Memory, Sink};
-use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{DiagnosticReport, Source};
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
-    Comparison, OnFinding, OutputForm, ProtocolResult, RunOptions, Script, SnapshotOutput, Statistics, check,
-    check_comparable, parse_checked, protocols_to_compare, run_script,
+    Comparison, ProtocolResult, RunOptions, Script, Statistics, check, check_comparable, parse_checked,
+    protocols_to_compare, run_script,
 };
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, Failure, conclude, listen, print, read_source, remove_at_exit, spawner, tell};
+use crate::common::{Extent, Failure, conclude, listen, print, read_source, scratch_directory, spawner, tell};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -91,29 +88,23 @@ fn run_once(
     protocol: &'static Protocol,
     interruption: &Interruption,
 ) -> Result<ProtocolResult, SystemError> {
-    let nodes =
-        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-    let _removal = remove_at_exit(nodes.path(), interruption);
+    let (nodes, _removal) = scratch_directory(interruption)?;
     let nodes = nodes.path().join("nodes");
-    let (statistics, said) = (Statistics::default(), Memory::default());
+    let (statistics, stderr) = (Statistics::default(), Memory::default());
+    let spawner = spawner(arguments.in_process, nodes, &arguments.limits, TimeMode::Auto, interruption);
     let options = RunOptions {
         seed: arguments.seed,
         protocol: Some(protocol),
-        form: OutputForm::Plain,
-        snapshots: SnapshotOutput::Separate,
-        on_finding: OnFinding::Continue,
-        spawner: spawner(arguments.in_process, nodes, &arguments.limits, TimeMode::Auto, interruption),
-        interruption: interruption.clone(),
-        out: Sink::new("nowhere", io::sink()),
-        err: Sink::new("memory", said.clone()),
+        err: Sink::new("memory", stderr.clone()),
+        ..RunOptions::silent(spawner, interruption)
     };
     let limit = arguments.limits.limit(interruption)?;
     let outcome = run_script(script, options, [statistics.clone()]);
     drop(limit);
-    let said = said.text();
+    let stderr = stderr.text();
     // Warnings and failures were collected in memory, so that they follow the name of the protocol.
-    if !said.is_empty() {
-        tell(format_args!("under {}:\n{}", protocol.name, said.trim_end()));
+    if !stderr.is_empty() {
+        tell(format_args!("under {}:\n{}", protocol.name, stderr.trim_end()));
     }
     let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
     if !matches!(verdict, Verdict::Passed | Verdict::Interrupted) {

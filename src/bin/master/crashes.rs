@@ -6,17 +6,16 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_core::base::{Shard, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepProgress};
 use splitbrain_explore::save_new;
-use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers;
 use splitbrain_process::WallLimit;
 use splitbrain_sim::experiment::{check, parse_checked};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
-    Extent, Failure, conclude, is_standard_input, listen, print, processes, read_source, remove_at_exit, tell,
+    Extent, Failure, conclude, is_standard_input, listen, print, processes, read_source, scratch_directory, tell,
 };
 use crate::findings::check_out;
 use crate::search_progress::{ProgressLine, in_words};
@@ -31,9 +30,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     let orphans = Orphans::adopt()?;
     let interruption = listen()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let directory =
-        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-    let removal = remove_at_exit(directory.path(), &interruption);
+    let (directory, removal) = scratch_directory(&interruption)?;
     let progress = CrashProgress { line: ProgressLine::begin(), first_point: OnceLock::new() };
     let report = CrashSweep {
         script: &script,

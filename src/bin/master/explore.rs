@@ -4,14 +4,13 @@
 use std::path::Path;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict, limits};
+use splitbrain_core::base::{Shard, ShellCommand, Verdict, limits};
 use splitbrain_explore::{Campaign, FaultKinds, ProgramSchedule, SearchError, SearchSubject, SearchedPart, SeedRange};
-use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_sim::experiment::{Script, check, parse_checked};
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
-use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
+use crate::common::{Extent, Failure, announce, processes, read_source, run_statement, scratch_directory, tell};
 use crate::findings::{check_out, print_report, verdict_of};
 use crate::merge::merge_results;
 use crate::search_progress::SearchProgress;
@@ -30,9 +29,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         announce(interruption.waits())?;
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let directory =
-        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-    let removal = remove_at_exit(directory.path(), &interruption);
+    let (directory, removal) = scratch_directory(&interruption)?;
     let script = arguments.script.as_deref().map(read_script).transpose()?;
     let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::Invalid)?;
     warn_of_useless(arguments, &subject);

@@ -13,7 +13,7 @@ use splitbrain_script::Source;
 use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
 use crate::common::{Failure, print, run_statement, tell};
 use crate::nemesis::nemesis;
-use crate::run_written;
+use crate::run::run_written;
 
 /// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
 pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {

@@ -3,16 +3,15 @@
 use std::fmt::Display;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{SystemError, Verdict, counted};
+use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
-use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
 use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
 
 use crate::arguments::ReplayArguments;
-use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};
+use crate::common::{Failure, listen, open_trace, print, prose, scratch_directory, spawner, tell};
 
 /// Replays a recording, or the trace in a file or in the directory of a record. Prints whether the nodes behaved as
 /// before.
@@ -24,9 +23,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let _limit = arguments.limits.limit(&interruption)?;
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
-        let nodes = TemporaryDirectory::new()
-            .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-        let _removal = remove_at_exit(nodes.path(), &interruption);
+        let (nodes, _removal) = scratch_directory(&interruption)?;
         let folder = nodes.path().join("nodes");
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, time, &interruption);
         Ok::<_, Failure>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
@@ -83,12 +80,12 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     }
 }
 
-fn print_undecided(name: &impl Display, reason: &str) -> Result<Verdict, Failure> {
+fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, Failure> {
     print(prose(&format!("{name}: undecided: nothing was replayed; {reason}\n")))?;
     Ok(Verdict::Undecided)
 }
 
-fn print_recording(name: &impl Display, recording: RecordingReplay) -> Result<Verdict, Failure> {
+fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Verdict, Failure> {
     let RecordingReplay { node, inputs, outputs, end } = recording;
     let how = match &end {
         RecordingEnd::Whole => String::new(),

@@ -19,24 +19,24 @@ use splitbrain_diagram::{
     side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
-use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{Interruption, ReplayStop, Spawner, under_matching_revision};
-use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, parse_checked, run_script,
-};
+use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, run_script};
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, conclude, listen, open_trace, print_for_reader, read_source, remove_at_exit, spawner, tell,
+    Extent, Failure, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner, tell,
 };
 use crate::picture_watch::PictureWatch;
 
 /// The width of lines that no terminal shows, in characters.
 const WIDTH: usize = 120;
+
+/// A function that colours text.
+type Paint = &'static dyn Fn(Tone, &str) -> String;
 
 /// A run that the user has chosen.
 struct ChosenRun<'a> {
@@ -58,23 +58,24 @@ struct DrawnRun {
 /// Draws a run, or two side by side.
 pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     let runs = chosen_runs(arguments)?;
-    arguments.html.iter().chain(&arguments.svg).try_for_each(|file| refuse_foreign(file))?;
+    for file in arguments.html.iter().chain(&arguments.svg) {
+        refuse_foreign(file)?;
+    }
     let _orphans = Orphans::adopt()?;
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
-    let folder =
-        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-    let _removal = remove_at_exit(folder.path(), &interruption);
+    let (directory, _removal) = scratch_directory(&interruption)?;
+    let viewer = Viewer { arguments, directory: directory.path(), interruption: &interruption };
     let mut drawn = Vec::new();
-    for (place, run) in runs.iter().enumerate() {
-        drawn.push(draw(run, arguments, &folder.path().join(place.to_string()), &interruption)?);
+    for (index, run) in runs.iter().enumerate() {
+        drawn.push(viewer.draw(run, &directory.path().join(index.to_string()))?);
         if interruption.happened() {
             return Ok(Verdict::Interrupted);
         }
     }
-    let paint: &dyn Fn(Tone, &str) -> String = if has_colours(&io::stdout()) { &painted } else { &plain };
+    let paint: Paint = if has_colours(&io::stdout()) { &painted } else { &|_, text| text.to_owned() };
     match drawn.as_mut_slice() {
-        [run] => show_one(run, arguments, paint, folder.path(), &interruption),
+        [run] => viewer.show_one(run, paint),
         [one, other] => {
             let view = view(arguments, &[&one.diagram, &other.diagram])?;
             let runs = [(&one.diagram, &*one.name), (&other.diagram, &*other.name)];
@@ -88,34 +89,157 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     }
 }
 
-fn show_one(
-    run: &mut DrawnRun,
-    arguments: &ShowArguments,
-    paint: &dyn Fn(Tone, &str) -> String,
-    folder: &Path,
-    interruption: &Interruption,
-) -> Result<Verdict, Failure> {
-    let DrawnRun { name, trace, diagram, verdict, errors } = run;
-    let view = view(arguments, &[diagram])?;
-    if let Some(file) = &arguments.svg {
-        let picture = picture(diagram, name, &view).map_err(too_high)?;
-        write(file, &picture)?;
-    }
-    if let Some(file) = &arguments.html {
-        // Only the page shows states. To find them, the whole trace has to be replayed.
-        // Programs that talk TCP or have a simulated disk have none to show.
-        if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
-            add_states(diagram, trace, arguments, folder, interruption)?;
+/// What the runs of one command line share.
+struct Viewer<'a> {
+    arguments: &'a ShowArguments,
+    /// The temporary directory for traces, and for the files of nodes.
+    directory: &'a Path,
+    interruption: &'a Interruption,
+}
+
+impl Viewer<'_> {
+    fn show_one(&self, run: &mut DrawnRun, paint: Paint) -> Result<Verdict, Failure> {
+        let arguments = self.arguments;
+        let DrawnRun { name, trace, diagram, verdict, errors } = run;
+        let view = view(arguments, &[diagram])?;
+        if let Some(file) = &arguments.svg {
+            let picture = picture(diagram, name, &view).map_err(too_high)?;
+            write(file, &picture)?;
         }
-        write(file, &page(diagram, name, &view))?;
+        if let Some(file) = &arguments.html {
+            // Only the page shows states. To find them, the whole trace has to be replayed.
+            // Programs that talk TCP or have a simulated disk have none to show.
+            if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
+                self.add_states(diagram, trace)?;
+            }
+            write(file, &page(diagram, name, &view))?;
+        }
+        if arguments.svg.is_none() && arguments.html.is_none() {
+            let length = if io::stdout().is_terminal() { DiagramLength::Screens } else { DiagramLength::Whole };
+            let text = if arguments.logs {
+                log_as_text(diagram, &view, paint)
+            } else {
+                columns(diagram, &view, length, paint)
+            };
+            print_for_reader(with_verdict(text, arguments.logs, diagram, &view, paint) + errors)?;
+        }
+        Ok(*verdict)
     }
-    if arguments.svg.is_none() && arguments.html.is_none() {
-        let length = if io::stdout().is_terminal() { DiagramLength::Screens } else { DiagramLength::Whole };
-        let text =
-            if arguments.logs { log_as_text(diagram, &view, paint) } else { columns(diagram, &view, length, paint) };
-        print_for_reader(with_verdict(text, arguments.logs, diagram, &view, paint) + errors)?;
+
+    /// Reads a recorded run, or runs a script. `folder` is for the files of that run.
+    fn draw(&self, run: &ChosenRun<'_>, folder: &Path) -> Result<DrawnRun, Failure> {
+        let arguments = self.arguments;
+        // Standard error would write over the screen of a pager.
+        let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
+        let errors = (is_paged && io::stderr().is_terminal()).then(Memory::default);
+        // Which operation `--why` and `--around` mean is known only at the end of the run.
+        let is_watched = arguments.svg.is_some() && arguments.why.is_none() && arguments.around.is_none();
+        let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
+        let (trace, verdict, gaps) = match saved_trace(run.source) {
+            Some(_) if arguments.warnings.deny_warnings => {
+                return Err(Failure::usage("--deny-warnings needs a script; a saved run is only shown"));
+            }
+            Some(trace) => {
+                if let Some(watch) = &watch {
+                    watch.read(&trace);
+                }
+                (trace, Verdict::Passed, Vec::new())
+            }
+            None => {
+                fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
+                let trace = folder.join(TRACE);
+                let (verdict, gaps) = self.record(run, errors.clone(), watch.as_ref(), &trace)?;
+                (trace, verdict, gaps)
+            }
+        };
+        if watch.is_some_and(|watch| watch.is_too_high()) {
+            return Err(too_high(format_args!("more than {MAX_PICTURE_HEIGHT}")));
+        }
+        let mut diagram = read_diagram(open_trace(&trace)?).map_err(|error| match error {
+            TraceError::OutOfMemory { .. } => Failure::Environment(SystemError {
+                attempt: format!("read {}", trace.display()),
+                source: std::io::Error::other(error),
+            }),
+            _ => Failure::usage(format!("{}: {error}", trace.display())),
+        })?;
+        diagram.add_missing_warnings(&gaps);
+        let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
+        let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
+        let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
+        let name = arguments.title.clone().unwrap_or(name);
+        diagram.failed_test.clone_from(&arguments.failed_test);
+        // The diagram has warnings and findings already, but not all details of a run that could not continue.
+        let errors = match errors {
+            Some(errors) if verdict > Verdict::Failed => errors.text(),
+            _ => String::new(),
+        };
+        Ok(DrawnRun { name, trace, diagram, verdict, errors })
     }
-    Ok(*verdict)
+
+    /// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
+    fn record(
+        &self,
+        run: &ChosenRun<'_>,
+        errors: Option<Memory>,
+        watch: Option<&PictureWatch>,
+        trace: &Path,
+    ) -> Result<(Verdict, Vec<Gap>), Failure> {
+        let Self { arguments, interruption, .. } = *self;
+        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
+        let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
+        // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
+        let in_process = own_program(&script.statements).is_none();
+        if !in_process && arguments.plant.is_some() {
+            return Err(Failure::usage("--plant works only with the built-in servers, but the script uses `run`"));
+        }
+        let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
+        let lines = TraceLines::new(match watch {
+            Some(watch) => Sink::new("a file", watch.trace(BufWriter::new(file), trace)),
+            None => Sink::new("a file", BufWriter::new(file)),
+        })?;
+        let options = RunOptions {
+            seed: run.seed,
+            protocol: run.protocol,
+            err: match (errors, watch) {
+                (Some(errors), _) => Sink::new("memory", errors),
+                (None, Some(watch)) => Sink::new("standard error", watch.errors(standard_error())),
+                (None, None) => Sink::new("standard error", standard_error()),
+            },
+            ..RunOptions::silent(self.spawner(in_process, trace.with_file_name("nodes")), interruption)
+        };
+        let _limit = arguments.limits.limit(interruption)?;
+        let outcome = run_script(&script, options, [lines]);
+        Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps))
+    }
+
+    /// Returns what starts the nodes of a run, with the planted bug if there is one.
+    fn spawner(&self, in_process: bool, nodes: PathBuf) -> Box<dyn Spawner> {
+        let correct = spawner(in_process, nodes, &self.arguments.limits, TimeMode::Auto, self.interruption);
+        match planted_bug(self.arguments) {
+            Some(bug) if in_process => bug.nodes(correct),
+            Some(_) | None => correct,
+        }
+    }
+
+    /// Adds the state of the servers at each step, by replaying the trace.
+    fn add_states(&self, diagram: &mut Diagram, trace: &Path) -> Result<(), Failure> {
+        let in_process = !diagram.has_own_program;
+        let attempt = |assumed: Revision| {
+            // Each attempt needs empty disks.
+            let nodes = self.directory.join(format!("replayed-{}", assumed.name()));
+            let mut spawner = self.spawner(in_process, nodes);
+            Ok::<_, Failure>(read_states(open_trace(trace)?, assumed, &mut *spawner, self.interruption))
+        };
+        let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
+        diagram.states = states;
+        // A program with a network has no states to show, even if it has sent no packet.
+        if let Some(stop) = stop.filter(|stop| !matches!(stop, ReplayStop::Networked(_))) {
+            let text = format!("server states are available for only part of the run: {stop}");
+            tell(format_args!("warning: {text}"));
+            diagram.missing.get_or_insert(text);
+        }
+        Ok(())
+    }
 }
 
 fn too_high(height: impl std::fmt::Display) -> Failure {
@@ -128,13 +252,7 @@ fn too_high(height: impl std::fmt::Display) -> Failure {
 
 /// Adds the verdict of a failed run to its text, where the reader looks first: at the end on a terminal, and at the
 /// beginning in a pager or a file.
-fn with_verdict(
-    body: String,
-    is_log: bool,
-    diagram: &Diagram,
-    view: &View,
-    paint: &dyn Fn(Tone, &str) -> String,
-) -> String {
+fn with_verdict(body: String, is_log: bool, diagram: &Diagram, view: &View, paint: Paint) -> String {
     let is_terminal = io::stdout().is_terminal();
     let wrap = |text: &str| wrapped(text, view.width);
     if let Some(past) = &view.past {
@@ -187,60 +305,6 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
     Ok((0..count).map(run).collect())
 }
 
-/// Reads a recorded run, or runs a script. `folder` is for the files of that run.
-fn draw(
-    run: &ChosenRun<'_>,
-    arguments: &ShowArguments,
-    folder: &Path,
-    interruption: &Interruption,
-) -> Result<DrawnRun, Failure> {
-    // Standard error would write over the screen of a pager.
-    let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
-    let errors = (is_paged && io::stderr().is_terminal()).then(Memory::default);
-    // Which operation `--why` and `--around` mean is known only at the end of the run.
-    let is_watched = arguments.svg.is_some() && arguments.why.is_none() && arguments.around.is_none();
-    let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
-    let (trace, verdict, gaps) = match saved_trace(run.source) {
-        Some(_) if arguments.warnings.deny_warnings => {
-            return Err(Failure::usage("--deny-warnings needs a script; a saved run is only shown"));
-        }
-        Some(trace) => {
-            if let Some(watch) = &watch {
-                watch.read(&trace);
-            }
-            (trace, Verdict::Passed, Vec::new())
-        }
-        None => {
-            fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
-            let trace = folder.join(TRACE);
-            let (verdict, gaps) = record(run, arguments, errors.clone(), watch.as_ref(), &trace, folder, interruption)?;
-            (trace, verdict, gaps)
-        }
-    };
-    if watch.is_some_and(|watch| watch.is_too_high()) {
-        return Err(too_high(format_args!("more than {MAX_PICTURE_HEIGHT}")));
-    }
-    let mut diagram = read_diagram(open_trace(&trace)?).map_err(|error| match error {
-        TraceError::OutOfMemory { .. } => Failure::Environment(SystemError {
-            attempt: format!("read {}", trace.display()),
-            source: std::io::Error::other(error),
-        }),
-        _ => Failure::usage(format!("{}: {error}", trace.display())),
-    })?;
-    diagram.add_missing_warnings(&gaps);
-    let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
-    let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
-    let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
-    let name = arguments.title.clone().unwrap_or(name);
-    diagram.failed_test.clone_from(&arguments.failed_test);
-    // The diagram has warnings and findings already, but not all details of a run that could not continue.
-    let errors = match errors {
-        Some(errors) if verdict > Verdict::Failed => errors.text(),
-        _ => String::new(),
-    };
-    Ok(DrawnRun { name, trace, diagram, verdict, errors })
-}
-
 /// Returns the trace of a recorded run, or `None` if the path is none.
 fn saved_trace(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
@@ -253,91 +317,8 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
     first_line.contains("\"splitbrain trace\"").then(|| path.to_owned())
 }
 
-/// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
-fn record(
-    run: &ChosenRun<'_>,
-    arguments: &ShowArguments,
-    errors: Option<Memory>,
-    watch: Option<&PictureWatch>,
-    trace: &Path,
-    folder: &Path,
-    interruption: &Interruption,
-) -> Result<(Verdict, Vec<Gap>), Failure> {
-    let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
-    let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
-    // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
-    let in_process = own_program(&script.statements).is_none();
-    if !in_process && arguments.plant.is_some() {
-        return Err(Failure::usage("--plant works only with the built-in servers, but the script uses `run`"));
-    }
-    let nodes = folder.join("nodes");
-    let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
-    let lines = TraceLines::new(match watch {
-        Some(watch) => Sink::new("a file", watch.trace(BufWriter::new(file), trace)),
-        None => Sink::new("a file", BufWriter::new(file)),
-    })?;
-    let options = RunOptions {
-        seed: run.seed,
-        protocol: run.protocol,
-        form: OutputForm::Plain,
-        snapshots: SnapshotOutput::Separate,
-        on_finding: OnFinding::Continue,
-        spawner: nodes_of(arguments, in_process, nodes, interruption),
-        interruption: interruption.clone(),
-        out: Sink::new("nowhere", io::sink()),
-        err: match (errors, watch) {
-            (Some(errors), _) => Sink::new("memory", errors),
-            (None, Some(watch)) => Sink::new("standard error", watch.errors(standard_error())),
-            (None, None) => Sink::new("standard error", standard_error()),
-        },
-    };
-    let _limit = arguments.limits.limit(interruption)?;
-    let outcome = run_script(&script, options, [lines]);
-    Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps))
-}
-
-/// Returns what starts the nodes of a run, with the planted bug if there is one.
-fn nodes_of(
-    arguments: &ShowArguments,
-    in_process: bool,
-    folder: PathBuf,
-    interruption: &Interruption,
-) -> Box<dyn Spawner> {
-    let right = spawner(in_process, folder, &arguments.limits, TimeMode::Auto, interruption);
-    match planted_bug(arguments) {
-        Some(bug) if in_process => bug.nodes(right),
-        Some(_) | None => right,
-    }
-}
-
 fn planted_bug(arguments: &ShowArguments) -> Option<&'static PlantedBug> {
     arguments.plant.as_deref().and_then(PlantedBug::named)
-}
-
-/// Adds the state of the servers at each step, by replaying the trace.
-fn add_states(
-    diagram: &mut Diagram,
-    trace: &Path,
-    arguments: &ShowArguments,
-    folder: &Path,
-    interruption: &Interruption,
-) -> Result<(), Failure> {
-    let in_process = !diagram.has_own_program;
-    let attempt = |assumed: Revision| {
-        // Each attempt needs empty disks.
-        let nodes = folder.join(format!("replayed-{}", assumed.name()));
-        let mut spawner = nodes_of(arguments, in_process, nodes, interruption);
-        Ok::<_, Failure>(read_states(open_trace(trace)?, assumed, &mut *spawner, interruption))
-    };
-    let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
-    diagram.states = states;
-    // A program with a network has no states to show, even if it has sent no packet.
-    if let Some(stop) = stop.filter(|stop| !matches!(stop, ReplayStop::Networked(_))) {
-        let text = format!("server states are available for only part of the run: {stop}");
-        tell(format_args!("warning: {text}"));
-        diagram.missing.get_or_insert(text);
-    }
-    Ok(())
 }
 
 /// Returns an error if a file would be replaced that is not a drawing of splitbrain.
@@ -437,10 +418,6 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
             known.collect::<String>()
         ))
     })
-}
-
-fn plain(_tone: Tone, text: &str) -> String {
-    text.to_owned()
 }
 
 /// Colours a string. All colours are readable on a light and on a dark background.

@@ -1,19 +1,17 @@
 //! `master run --snapshots DIR`: compares the snapshots of a run with golden files, or writes them.
 
-use std::io;
 use std::path::Path;
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, verdict_with};
-use splitbrain_core::trace::{Sink, TakenSnapshots};
+use splitbrain_core::trace::TakenSnapshots;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_golden::{ComparedRun, EarlierRules, Mode};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, own_program, run_script_in_revision,
-    snapshot_names,
+    OnFinding, RunOptions, Script, ScriptOutcome, own_program, run_script_in_revision, snapshot_names,
 };
 
 use crate::arguments::RunArguments;
@@ -133,16 +131,12 @@ impl FinishedRun<'_> {
         let nodes =
             (!in_process).then(TemporaryDirectory::new).transpose().map_err(SystemError::while_trying(attempt))?;
         let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
+        let spawner = spawner(in_process, path, &arguments.limits, arguments.time, interruption);
         let options = RunOptions {
             seed: arguments.seed,
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
-            form: OutputForm::Plain,
-            snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
-            spawner: spawner(in_process, path, &arguments.limits, arguments.time, interruption),
-            interruption: interruption.clone(),
-            out: Sink::new("nowhere", io::sink()),
-            err: Sink::new("nowhere", io::sink()),
+            ..RunOptions::silent(spawner, interruption)
         };
         let _limit = arguments.limits.limit(interruption)?;
         let taken = TakenSnapshots::default();

@@ -90,6 +90,24 @@ pub struct RunOptions {
     pub err: Sink,
 }
 
+impl RunOptions {
+    /// Returns the options of a run that prints nothing, and in which the script chooses the seed and the protocol.
+    #[must_use]
+    pub fn silent(spawner: Box<dyn Spawner>, interruption: &Interruption) -> Self {
+        Self {
+            seed: None,
+            protocol: None,
+            form: OutputForm::Plain,
+            snapshots: SnapshotOutput::Printed,
+            on_finding: OnFinding::Continue,
+            spawner,
+            interruption: interruption.clone(),
+            out: Sink::new("standard output", std::io::sink()),
+            err: Sink::new("standard error", std::io::sink()),
+        }
+    }
+}
+
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptOutcome {

@@ -1,0 +1,308 @@
+//! `master run`: runs a script or the prompt on a cluster of nodes, and records the run.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal as _};
+use std::path::Path;
+
+use splitbrain_console::colour::{has_colours, standard_error, transcript_sink};
+use splitbrain_console::{prompt, redirect_output_to_terminal};
+use splitbrain_container::{Orphans, follow_parent};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
+use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
+use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_protocols::Protocol;
+use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY};
+use splitbrain_script::Source;
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{
+    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
+    parse_checked, run_script_in_revision,
+};
+
+use crate::answers::broken_promise;
+use crate::arguments::{RunArguments, ShownPackets};
+use crate::common::{
+    Extent, Failure, conclude, explain, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell,
+};
+use crate::memory::MemoryWatch;
+use crate::repeat::{can_be_read_again, record_line, repeat_line};
+use crate::snapshots::FinishedRun;
+
+/// Runs a script, or the prompt if standard input is a terminal and there is no script.
+pub fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
+    let mode = mode(arguments.accept)?;
+    if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
+        let for_scripts = [("--wall-limit", arguments.limits.run.is_some()), ("--strict", arguments.strict)];
+        if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
+            return Err(Failure::usage(format!("{option} cannot be used at the interactive prompt")));
+        }
+        return recorded(arguments, mode, RunSource::Prompt, None, &|recording| {
+            let (verdict, gaps) = prompt(
+                options(arguments, recording),
+                recording.observers(arguments.packets)?,
+                recording.record.script(),
+            )?;
+            // The cause of the exit code may have scrolled away.
+            if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+                tell(gap.in_script("prompt"));
+            }
+            Ok(conclude(verdict, &gaps, arguments.warnings))
+        });
+    }
+    let (source, bytes) = read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit)?;
+    let is_repeatable = can_be_read_again(arguments.script.as_deref());
+    run_parsed(arguments, mode, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
+}
+
+/// Runs a script that was generated, and is in no file. `after_run` is called with the directory of the nodes after the run.
+pub fn run_written(
+    arguments: &RunArguments,
+    source: &Source,
+    bytes: &[u8],
+    after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
+) -> Result<Verdict, Failure> {
+    run_parsed(arguments, Mode::Compare, source, bytes, RunSource::Written, after_run)
+}
+
+/// Parses a script, checks it against the options, and runs it.
+fn run_parsed(
+    arguments: &RunArguments,
+    mode: Mode,
+    source: &Source,
+    bytes: &[u8],
+    mut kind: RunSource,
+    after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
+) -> Result<Verdict, Failure> {
+    let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
+    let own_program = own_program(&script.statements);
+    if arguments.in_process
+        && let Some(own) = own_program
+    {
+        return Err(Failure::usage(format!(
+            "{}:{}: `run` starts a separate process, so it cannot be used with --in-process",
+            script.source_name, own.place.line
+        )));
+    }
+    // A program of the user's may behave differently in the next run, so such a run cannot be repeated exactly.
+    if let RunSource::Script { is_repeatable } = &mut kind {
+        *is_repeatable &= own_program.is_none();
+    }
+    recorded(arguments, mode, kind, Some(&script), &|recording| {
+        recording.record.script().bytes(bytes)?;
+        recording.record.script().flush()?;
+        let _limit = arguments.limits.limit(&recording.interruption)?;
+        let mut options = options(arguments, recording);
+        if options.form == OutputForm::Transcript {
+            options.out = transcript_sink(&options.out);
+        }
+        let (mut observers, sent) = (recording.observers(arguments.packets)?, SentTypes::default());
+        observers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
+        let mut outcome = run_script_in_revision(&script, options, observers, arguments.revision.unwrap_or_default());
+        after_run(&recording.record.nodes())?;
+        let verdict = judge_answers(recording, &mut outcome, arguments.strict)?;
+        recording.outcome.set(Some(outcome.clone()));
+        if let Some(path) = &arguments.sent {
+            create(path)?.bytes(sent.to_json().as_bytes())?;
+        }
+        if let Some(path) = &arguments.outcome {
+            let json = serde_json::to_string(&outcome).expect("an outcome has text keys only");
+            create(path)?.bytes(json.as_bytes())?;
+        }
+        let verdict = judge_unanswered(&outcome, arguments.strict).max(verdict);
+        Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
+    })
+}
+
+/// Prints how many operations have no answer although they should. With `--strict` there is no verdict then.
+fn judge_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
+    let verdict = outcome.verdict;
+    let Some(unanswered) = &outcome.unanswered else { return verdict };
+    tell(format_args!("{UNANSWERED}{unanswered}"));
+    if is_strict { verdict.max(Verdict::Undecided) } else { verdict }
+}
+
+/// Adds a warning if clients got an impossible answer. With `--strict` the run fails then.
+fn judge_answers(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<Verdict, SystemError> {
+    let Some(promise) = outcome.unjudged_promise else { return Ok(Verdict::Passed) };
+    let Some(violation) = recording.record.history()?.and_then(|history| broken_promise(&history, promise)) else {
+        return Ok(Verdict::Passed);
+    };
+    tell(format_args!("{}: {}", if is_strict { "failed" } else { "warning" }, violation.replace('\n', "\n  ")));
+    outcome.gaps.insert(
+        0,
+        Gap::warning(GapKind::Other, violation.lines().map(str::trim).take(2).collect::<Vec<_>>().join(" ")),
+    );
+    Ok(if is_strict { Verdict::Failed } else { Verdict::Passed })
+}
+
+/// Returns the protocol that the command line names, if any.
+fn chosen_protocol(arguments: &RunArguments) -> Option<&'static Protocol> {
+    arguments.protocol.as_deref().and_then(Protocol::named)
+}
+
+/// The source of a run's commands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RunSource {
+    /// Commands that are typed at the prompt.
+    Prompt,
+    /// A script. `is_repeatable` says whether the run can be repeated.
+    Script { is_repeatable: bool },
+    /// A script that the master has generated, and prints after the run.
+    Written,
+}
+
+/// Returns the sink for the output of commands. If the prompt takes the terminal for itself, this is the original
+/// standard output.
+fn standard_output(source: RunSource) -> Result<Sink, SystemError> {
+    let own = if source == RunSource::Prompt { redirect_output_to_terminal()? } else { None };
+    Ok(match own {
+        Some(own) => Sink::new("standard output", BufWriter::new(own)),
+        None => Sink::new("standard output", BufWriter::new(io::stdout()))
+            .on_terminal(io::stdout().is_terminal())
+            .with_colours(has_colours(&io::stdout())),
+    })
+}
+
+/// Creates a file for packets, or replaces the one of an earlier run.
+fn create_capture(path: &Path) -> Result<Sink, Failure> {
+    // A capture begins with the number of its first block, and names the program within that block.
+    if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
+        let path = path.display();
+        return Err(Failure::usage(format!(
+            "`{path}` exists and is not a capture written by --pcap; choose another name"
+        )));
+    }
+    Ok(create(path)?)
+}
+
+/// The parts that record a run.
+struct Recording {
+    record: RunRecord,
+    hash: Option<TraceHash>,
+    /// The file for the packets of programs (`--pcap`).
+    pcap: Option<Sink>,
+    /// Counts the connections of programs (`--connections`).
+    connections: Option<ConnectionCounts>,
+    /// The file for the output of commands, which `master test` compares.
+    printed: Option<Sink>,
+    snapshots: TakenSnapshots,
+    /// Set after the run of a script.
+    outcome: Cell<Option<ScriptOutcome>>,
+    interruption: Interruption,
+    out: Sink,
+}
+
+impl Recording {
+    /// Returns the observers of the run, except for those that write to standard output.
+    fn observers(&self, packets: ShownPackets) -> Result<Vec<Box<dyn Observer>>, SystemError> {
+        let mut observers = self.record.readers()?;
+        observers.push(Box::new(self.snapshots.clone()));
+        observers.push(Box::<MemoryWatch>::default());
+        let printed = self.printed.clone().map(|file| PlainOutput::new(file, SnapshotOutput::Separate));
+        observers.extend(printed.map(|printed| Box::new(printed) as Box<dyn Observer>));
+        if let Some(file) = &self.pcap {
+            observers.push(Box::new(PacketCapture::new(file.clone())?));
+        }
+        observers.extend(self.connections.clone().map(|connections| Box::new(connections) as Box<dyn Observer>));
+        let ShownPackets { sent: shows_sent, received: shows_received } = packets;
+        if shows_sent || shows_received {
+            let out = Sink::new("standard error", standard_error());
+            observers.push(Box::new(PacketLog { out, shows_sent, shows_received }));
+        }
+        observers.extend(self.hash.clone().map(|hash| Box::new(hash) as Box<dyn Observer>));
+        Ok(observers)
+    }
+}
+
+/// Runs `run` with a record. The record ends when all processes of the run have ended, because they write to it.
+fn recorded(
+    arguments: &RunArguments,
+    mode: Mode,
+    source: RunSource,
+    script: Option<&Script>,
+    run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
+) -> Result<Verdict, Failure> {
+    if let Some(parent) = arguments.parent {
+        follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master test`".to_owned()))?;
+    }
+    let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
+    // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
+    let interruption = listen()?;
+    let record = RunRecord::begin(&destination(arguments, source))?;
+    let removal = record.temporary().map(|folder| remove_at_exit(folder, &interruption));
+    let recording = Recording {
+        out: standard_output(source)?,
+        hash: arguments.trace_hash.then(TraceHash::default),
+        printed: arguments.printed.as_deref().map(create).transpose()?,
+        pcap: arguments.pcap.as_deref().map(create_capture).transpose()?,
+        connections: arguments.connections.then(ConnectionCounts::default),
+        snapshots: TakenSnapshots::default(),
+        outcome: Cell::new(None),
+        record,
+        interruption,
+    };
+    let verdict = run(&recording).unwrap_or_else(explain);
+    let Recording { snapshots, outcome, interruption, .. } = &recording;
+    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome: outcome.take(), interruption };
+    let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
+    // This ends all processes of the run.
+    drop((removal, orphans));
+    if let Some(connections) = &recording.connections {
+        tell(connections);
+    }
+    if let Some(hash) = &recording.hash {
+        tell(format_args!("trace hash: {}", hash.text()));
+    }
+    let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
+    if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
+        tell(format_args!("repeat: {}", repeat_line(arguments)));
+    }
+    // A reader that closes standard output early does not need the record.
+    let evidence = if recording.out.is_closed() { Verdict::Interrupted } else { verdict };
+    match recording.record.conclude(evidence) {
+        Ok(Some(record)) => {
+            if !record.is_whole {
+                tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
+            }
+            tell(record);
+        }
+        Ok(None) => {}
+        Err(failure) => tell(format_args!("warning: {failure}")),
+    }
+    Ok(verdict)
+}
+
+fn create(path: &Path) -> Result<Sink, SystemError> {
+    let file = File::create(path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
+    Ok(Sink::new("a file", BufWriter::new(file)))
+}
+
+/// Returns the place for the record of a run.
+fn destination(arguments: &RunArguments, source: RunSource) -> RecordDestination {
+    let is_repeatable = source == RunSource::Script { is_repeatable: true };
+    match (&arguments.out, &arguments.record) {
+        (Some(folder), _) if arguments.force => RecordDestination::Replaced(folder.clone()),
+        (Some(folder), _) => RecordDestination::Absent(folder.clone()),
+        (None, Some(folder)) => RecordDestination::OfRunner { folder: folder.clone(), is_repeatable },
+        (None, None) => RecordDestination::Temporary { is_repeatable },
+    }
+}
+
+fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
+    let interruption = recording.interruption.clone();
+    let nodes = recording.record.nodes();
+    RunOptions {
+        seed: arguments.seed,
+        protocol: chosen_protocol(arguments),
+        form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
+        snapshots: if arguments.snapshots.is_some() { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
+        on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
+        spawner: spawner(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
+        interruption,
+        out: recording.out.clone(),
+        err: Sink::new("standard error", standard_error()).on_terminal(io::stderr().is_terminal()),
+    }
+}
