@@ -1,4 +1,4 @@
-//! Runs scripts on servers with a machine of the user's own.
+//! Runs scripts on servers with a user-defined state machine.
 
 use std::io::{self, Write as _};
 use std::num::NonZeroUsize;

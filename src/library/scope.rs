@@ -1,4 +1,4 @@
-//! Checks every schedule of a small scope on servers with a machine of the user's own.
+//! Checks every schedule of a small scope on servers with a user-defined state machine.
 
 use std::fmt::Debug;
 use std::num::NonZeroUsize;

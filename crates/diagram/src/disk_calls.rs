@@ -20,7 +20,7 @@ pub const DISK_CALL_TYPE: &str = "io";
 const LOSS_LINES: usize = 6;
 
 /// A disk call of a node.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct DrawnDiskCall {
     /// The position of the event in the run.
     pub moment: TimePoint,

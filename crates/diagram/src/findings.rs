@@ -10,7 +10,7 @@ use crate::words::visible;
 use crate::{Diagram, DrawnOperation, Note, NoteKind, StepKind, TimePoint, TimedOutcome};
 
 /// A check that failed, or the reason why the run could not continue.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct DrawnFinding {
     /// When the finding was reported. The wrong answer may have come much earlier.
     pub moment: TimePoint,

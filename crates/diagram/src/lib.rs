@@ -60,7 +60,7 @@ use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::program_disk::DiskLoss;
 
 /// The space-time diagram of a run.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Diagram {
     /// All nodes of the run: servers, then clients and services.
     pub nodes: Vec<NodeName>,
@@ -84,7 +84,7 @@ pub struct Diagram {
     pub states: Vec<State>,
     /// Whether nodes have sent packets in virtual time.
     pub has_packets: bool,
-    /// Whether a server runs a program of the user's.
+    /// Whether a server runs a user's program.
     pub has_own_program: bool,
     /// Whether servers run Multi-Paxos, whose terms are the numbers of ballots.
     pub has_ballots: bool,
@@ -118,7 +118,7 @@ pub struct TimePoint {
 }
 
 /// A step of a node, or another event that concerns one node, such as its death.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Step {
     /// The position of the event in the run.
     pub moment: TimePoint,
@@ -239,7 +239,7 @@ impl Fate {
 }
 
 /// An operation of a client.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct DrawnOperation {
     /// The client.
     pub client: NodeName,
@@ -266,7 +266,7 @@ pub struct DrawnOperation {
 }
 
 /// An event that concerns all nodes.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Note {
     /// The position of the event in the run.
     pub moment: TimePoint,
@@ -292,7 +292,7 @@ pub enum NoteKind {
 }
 
 /// The parts of a server's state that one of its steps has changed.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct State {
     /// The number of the step's event in the trace.
     pub event: u64,

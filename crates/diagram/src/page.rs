@@ -118,7 +118,7 @@ fn timeline(diagram: &Diagram) -> String {
     timeline.chart(diagram.end)
 }
 
-/// Deflates the data, and splits them into elements. The script of the page joins them again. No text of the user's
+/// Deflates the data, and splits them into elements. The script of the page joins them again. No user input
 /// can end an element, because base64 has no `<`.
 fn elements(data: &str) -> String {
     let deflated = miniz_oxide::deflate::compress_to_vec_zlib(data.as_bytes(), COMPRESSION);

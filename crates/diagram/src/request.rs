@@ -5,7 +5,7 @@ use std::fmt;
 use splitbrain_core::store::Operation;
 
 /// The request of an operation.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub enum DrawnRequest {
     /// An operation of a built-in client: `put a 1`.
     Store(Operation),

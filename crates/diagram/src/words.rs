@@ -75,7 +75,7 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
     visible(&words.join(" "))
 }
 
-/// Returns a string of the user's with its control characters and direction marks escaped. Otherwise the text could
+/// Returns untrusted text with its control characters and direction marks escaped. Otherwise the text could
 /// move the cursor, or reverse what follows it.
 #[must_use]
 pub fn visible(text: &str) -> String {

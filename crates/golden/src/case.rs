@@ -69,7 +69,6 @@ pub(super) fn may_be_script(path: &Path) -> bool {
 }
 
 /// A script with the protocols that it runs under.
-#[derive(Clone, Debug)]
 pub(super) struct ScriptCases {
     /// The case of the script without a chosen protocol.
     pub(super) base: Case,

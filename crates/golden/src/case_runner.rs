@@ -42,7 +42,6 @@ pub(super) struct CaseRunner<'a> {
 }
 
 /// A message from a thread that runs cases to the thread that reports.
-#[derive(Debug)]
 pub(super) enum Progress {
     /// Golden files are about to be written from a run in which operations were not answered. The reporting thread
     /// sends an answer once it has told the user, and only then are the files written.

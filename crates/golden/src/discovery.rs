@@ -17,7 +17,6 @@ use crate::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::folder::entries;
 
 /// Which scripts to run.
-#[derive(Clone, Debug)]
 pub struct ScriptSelection {
     /// The directory that contains all scripts.
     pub scripts: PathBuf,
@@ -34,7 +33,6 @@ pub struct ScriptSelection {
 }
 
 /// The selected scripts.
-#[derive(Clone, Debug)]
 pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
     /// protocols that the script lists.

@@ -20,7 +20,7 @@ pub(super) const MAX_PAGES: usize = 20;
 pub(super) const MAX_PAGE_BYTES: usize = 20_000_000;
 
 /// What explains a case that did not pass.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct RunEvidence {
     /// The command that shows the very run, if its record was kept.
     pub show: Option<String>,

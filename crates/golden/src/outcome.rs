@@ -109,7 +109,7 @@ pub(super) const WARNINGS_SHOWN: usize = 10;
 pub const UNANSWERED: &str = "unanswered: ";
 
 /// The outcome of a case.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct CaseOutcome {
     /// The case: the script and its protocol.
     pub case: Case,
@@ -258,7 +258,7 @@ pub enum GoldenFault {
          command that prints"
     )]
     PrintsNothing,
-    /// The file in the place of a golden file is not one, but a file of the user's.
+    /// The file in the place of a golden file is not one, and belongs to the user.
     #[error("this file is not a golden file and was left unchanged; move it to another directory")]
     Foreign,
     /// The wildcards of the golden file are malformed.

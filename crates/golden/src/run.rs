@@ -34,7 +34,6 @@ const OUTCOME: &str = "outcome";
 const SENT: &str = "sent";
 
 /// The result of a run.
-#[derive(Debug)]
 pub(super) struct RunResult {
     pub(super) end: ExitStatus,
     /// The transcript and the snapshots, by file name.

@@ -22,7 +22,7 @@ use crate::run::RunStarter;
 const CAUSE_CHARACTERS: usize = 400;
 
 /// Draws pages for the threads that run cases.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct PageDrawer {
     /// The positions of the cases that have asked for a page.
     positions: Mutex<BTreeSet<usize>>,
@@ -60,7 +60,7 @@ fn show(starter: &RunStarter<'_>, record: &Path, options: [String; 2]) -> Result
     let file = record.with_extension("html");
     let mut command = Command::new(&starter.suite.program);
     command.arg("show").arg(record).arg("--html").arg(&file).args(options);
-    // The record is replayed, so programs of the user's need as much time for a step as in the run.
+    // The record is replayed, so the user's programs need as much time for a step as in the run.
     command.arg("--step-limit").arg(starter.suite.step_limit_seconds.to_string());
     diagnostic_log::pass_to(&mut command);
     let (end, _, stderr) =

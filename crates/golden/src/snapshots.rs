@@ -121,7 +121,6 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
 }
 
 /// A snapshot that differs from its golden file.
-#[derive(Clone, Debug)]
 pub struct SnapshotMismatch {
     /// The line number of the command in the script that took the snapshot.
     pub line: usize,

@@ -27,7 +27,7 @@ use crate::run_page::PageDrawer;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
 /// The totals of a suite.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub struct Summary {
     /// The number of selected scripts.
     pub scripts: usize,

@@ -17,7 +17,7 @@ use crate::reports::submission_files;
 const MAX_POINTS: u64 = 10_000;
 
 /// A script as it is run on each submission.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct GradedScript {
     /// The name of the file without its ending.
     pub name: String,

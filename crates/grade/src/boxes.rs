@@ -29,7 +29,7 @@ const DATA: &str = "/data";
 pub(super) const COPY: &str = "copy";
 
 /// What all sandboxes of a course have in common.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct BoxRules {
     /// Whether programs run in sandboxes. If not, they only get their copies and limits.
     pub is_on: bool,

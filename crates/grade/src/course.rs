@@ -28,7 +28,6 @@ use crate::reports::{course_files, submission_files};
 use crate::results::{BUILD_LOG, ResultFolder, SAVED};
 
 /// What is graded, and how.
-#[derive(Clone, Debug)]
 pub struct Course {
     /// The directories of the submissions. Each is named by its last part.
     pub submissions: Vec<PathBuf>,
@@ -49,7 +48,7 @@ pub struct Course {
 }
 
 /// What has happened while a course is graded.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub enum GradingEvent<'a> {
     /// A run has its grade.
     Run {

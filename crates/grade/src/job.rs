@@ -67,7 +67,7 @@ const DRAWN_BYTES: u64 = 64 << 20;
 pub(super) const EVIDENCE: [&str; 3] = [SCRIPT_FILE, "output.txt", PAGE_FILE];
 
 /// What a process of `master grade` has to do.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct Job {
     /// The process with which this one ends.
     pub parent: i32,
@@ -81,7 +81,7 @@ pub(super) struct Job {
     pub task: Task,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) enum Task {
     /// Runs a command of the shell in a sandbox. If it succeeds, the sandbox's copy is saved as `built`; if not, its
     /// output as `log`.
@@ -91,7 +91,7 @@ pub(super) enum Task {
 }
 
 /// A failure of the host that has kept a job from grading.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct JobError {
     pub reason: String,
     /// Whether the kernel has refused the sandbox, which more privileges would fix.

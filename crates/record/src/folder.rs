@@ -33,7 +33,6 @@ pub(super) const NODE_FOLDERS: [&str; 3] = ["data", "files", COMMANDS];
 const COMMANDS: &str = "commands";
 
 /// The place for the record of a run.
-#[derive(Clone, Debug)]
 pub enum RecordDestination {
     /// A temporary directory.
     Temporary {
@@ -219,7 +218,7 @@ pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
     outputs
 }
 
-/// Returns the warnings in a record about files of the user's that nodes have moved, one per line.
+/// Returns the warnings in a record about the user's files that nodes have moved, one per line.
 #[must_use]
 pub fn saved_files(record: &Path) -> String {
     fs::read_to_string(record.join(NODES).join(SAVED_FILES)).unwrap_or_default()

@@ -30,7 +30,6 @@ const DAY_SECONDS: i64 = 24 * 60 * 60;
 const LOG_END: u64 = 1024 * 1024;
 
 /// The directory of all kept records.
-#[derive(Clone, Debug)]
 pub struct KeptRecords {
     folder: PathBuf,
     /// The size of all records together, in bytes.

@@ -27,7 +27,7 @@ pub fn broken_promise(history: &str, promise: Consistency) -> Option<String> {
     (judged.verdict == Verdict::Failed).then(|| format!("the `{name}` check found a violation ({summary}){evidence}"))
 }
 
-/// Judges only keys whose values were all written in this run. A server of the user's may have values from before.
+/// Judges only keys whose values were all written in this run. A user's server may have values from before.
 fn judge_own_keys(calls: &[Call]) -> HistoryVerdict {
     // Values of refused writes count as written: whether such a value may be read is for the checker to decide.
     let written: BTreeSet<_> =

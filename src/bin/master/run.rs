@@ -86,7 +86,7 @@ fn run_parsed(
             script.source_name, own.place.line
         )));
     }
-    // A program of the user's may behave differently in the next run, so such a run cannot be repeated exactly.
+    // A user's program may behave differently in the next run, so such a run cannot be repeated exactly.
     if let RunSource::Script { is_repeatable } = &mut kind {
         *is_repeatable &= own_program.is_none();
     }

@@ -187,7 +187,7 @@ impl Viewer<'_> {
         let Self { arguments, interruption, .. } = *self;
         let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
-        // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
+        // Nodes in memory are faster, and behave like processes. Only the user's programs need processes.
         let in_process = own_program(&script.statements).is_none();
         if !in_process && arguments.plant.is_some() {
             return Err(Failure::usage("--plant works only with the built-in servers, but the script uses `run`"));

@@ -25,7 +25,7 @@ use timeline::Position;
 use crate::difference::{DiffSide, visible};
 
 /// The first difference between the first run of a case and a repeated run.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Divergence {
     /// The number of the repeated run.
     pub(super) run: u32,
@@ -55,7 +55,7 @@ enum Source {
 }
 
 /// A sentence, and the rows that it announces. Invisible characters are escaped.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Section {
     pub(super) sentence: String,
     pub(super) rows: Vec<Row>,

@@ -195,10 +195,10 @@ fn escaped_field(field: &str) -> String {
 }
 
 /// The values of names, each with the line of the golden that bound it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Bindings(BTreeMap<String, BoundName>);
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct BoundName {
     value: String,
     line: usize,

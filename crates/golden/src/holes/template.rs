@@ -5,7 +5,6 @@ use std::ops::Range;
 use crate::holes::pattern::{HoleFault, Pattern};
 
 /// A parsed golden file with holes.
-#[derive(Debug)]
 pub(super) struct Template<'a> {
     /// All lines of the file, without line breaks.
     pub(super) raw: Vec<&'a str>,
@@ -16,7 +15,6 @@ pub(super) struct Template<'a> {
 }
 
 /// A line of the golden file that is compared.
-#[derive(Debug)]
 pub(super) struct TemplateLine {
     /// The number of the line, from 1.
     pub(super) line: usize,
@@ -26,7 +24,6 @@ pub(super) struct TemplateLine {
 }
 
 /// Lines that match in any order.
-#[derive(Debug)]
 pub(super) struct UnorderedBlock {
     /// The line number of `# unordered`.
     pub(super) line: usize,

@@ -12,7 +12,6 @@ use crate::holes::pattern::{Bindings, HoleFault, Pattern};
 use crate::holes::template::{Template, TemplateLine, UnorderedBlock};
 
 /// The shapes of the lines of a block.
-#[derive(Debug)]
 pub(super) struct Shapes<'a> {
     /// The texts of lines without wildcards.
     closed: BTreeSet<&'a str>,
@@ -51,7 +50,7 @@ impl<'a> Shapes<'a> {
 }
 
 /// The lines that are left when a block is matched.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct Unmatched<'a> {
     /// The numbers of the lines of the golden file.
     pub(super) missing: BTreeSet<usize>,

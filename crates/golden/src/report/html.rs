@@ -54,7 +54,7 @@ impl HtmlReporter {
     /// Creates a report that is written into `folder`, which is made if it is absent.
     ///
     /// # Errors
-    /// A file of the user's has the name of a page, or the directory cannot be written.
+    /// An unrelated file has the name of a page, or the directory cannot be written.
     pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ToolError> {
         Ok(Self { folder: PageFolder::open(folder)?, shard, ..Self::default() })
     }

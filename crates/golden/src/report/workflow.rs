@@ -113,7 +113,7 @@ impl Reporter for WorkflowReporter {
 }
 
 /// The directory that was checked out. Paths in annotations are relative to it.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 struct Checkout(Option<PathBuf>);
 
 impl Checkout {
