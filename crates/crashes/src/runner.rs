@@ -11,10 +11,10 @@ use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError, silent_options};
+use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
-use splitbrain_sim::experiment::{OnFinding, Script, ScriptOutcome, run_script};
+use splitbrain_sim::experiment::{OnFinding, RunOptions, Script, ScriptOutcome, run_script};
 
 use crate::script::CrashScript;
 
@@ -89,7 +89,8 @@ impl PointRunner<'_> {
     ) -> Result<Option<ObservedRun>, SearchError> {
         let run = Rc::new(RefCell::new(ObservedRun { unreached, ..ObservedRun::default() }));
         let recorder = CrashRecorder { run: Rc::clone(&run), plan: self.script.plan.clone(), ..Default::default() };
-        let options = silent_options(Box::new(self.processes.for_next_run()?), self.interruption, on_finding);
+        let spawner = Box::new(self.processes.for_next_run()?);
+        let options = RunOptions { on_finding, ..RunOptions::silent(spawner, self.interruption) };
         let outcome = run_script(script, options, [recorder]);
         if self.interruption.early_end().is_some() {
             return Ok(None);

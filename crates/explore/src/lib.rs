@@ -38,7 +38,7 @@ pub use run::live::{LiveRun, RunEnd};
 pub use run::panics::catch_quietly;
 pub use run::server_invariant::ServerInvariant;
 pub use run::tally::{NOTHING_JUDGED, Tally, TypeTally};
-pub use run::{ScheduleOutcome, ServersUnderTest, drive_schedule, run_schedule, run_watched_schedule, silent_options};
+pub use run::{ScheduleOutcome, ServersUnderTest, drive_schedule, run_schedule, run_watched_schedule};
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{Search, SeedRange, search};
 #[cfg(feature = "processes")]

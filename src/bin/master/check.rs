@@ -9,20 +9,20 @@ use splitbrain_checker::history::{Call, HistoryError, SavedHistory, on_keys};
 use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, drop_durable_keys, workloads_of};
 use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
-use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_record::{HISTORY, TRACE};
 use splitbrain_sim::cluster::Interruption;
 
 use crate::arguments::CheckArguments;
 use crate::check_process::{CheckProcess, Judged};
-use crate::common::{Failure, conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
+use crate::common::{conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
 
 /// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
 
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
-pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
+pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
     if let Some(parent) = arguments.parent {
         follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master check`".to_owned()))?;
         return judge_for_parent(arguments);
@@ -67,7 +67,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
 }
 
 /// Judges each history, and prints a line of JSON for it: this is the process of [`CheckProcess`].
-fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, Failure> {
+fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
     let interruption = Interruption::default();
     let is_over = || interruption.early_end().is_some();
     for path in &arguments.histories {

@@ -8,9 +8,8 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 use splitbrain_console::colour::standard_error;
 use splitbrain_console::fitted;
-pub use splitbrain_core::base::ToolError as Failure;
 use splitbrain_core::base::input_text::without_mark;
-use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
 use splitbrain_golden::{Mode, SCRIPTS};
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -53,7 +52,7 @@ pub fn read_source(
     path: Option<&Path>,
     notation: Option<Notation>,
     extent: Extent,
-) -> Result<(Source, Vec<u8>), Failure> {
+) -> Result<(Source, Vec<u8>), ToolError> {
     let name = name_of(path);
     let extent = if can_be_read_again(path) { Extent::Whole } else { extent };
     let waits = Waits::default();
@@ -95,21 +94,21 @@ fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: 
 }
 
 /// Returns the error that a script does not exist, with the subcommand that the user may have meant.
-fn missing(name: &str) -> Failure {
+fn missing(name: &str) -> ToolError {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
-    Failure::usage(format!("script `{name}` does not exist{meant}"))
+    ToolError::usage(format!("script `{name}` does not exist{meant}"))
 }
 
 /// Returns the error that a directory was named in place of a script, with the subcommand that takes this directory.
-fn folder(path: &Path) -> Failure {
+fn folder(path: &Path) -> ToolError {
     let advice = if path.join(TRACE).exists() {
         format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path))
     } else {
         format!("name a script in it, or run all its scripts with `{}`", test_command(path))
     };
-    Failure::usage(format!("`{}` is a directory, not a script; {advice}", path.display()))
+    ToolError::usage(format!("`{}` is a directory, not a script; {advice}", path.display()))
 }
 
 /// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.
@@ -168,12 +167,12 @@ pub fn prose(text: &str) -> String {
 }
 
 /// Prints the result of a subcommand, as [`print_for_reader`] does.
-pub fn print(text: impl AsRef<[u8]>) -> Result<Verdict, Failure> {
+pub fn print(text: impl AsRef<[u8]>) -> Result<Verdict, ToolError> {
     print_for_reader(text).map(|()| Verdict::Passed)
 }
 
 /// Prints a string on standard output. A reader such as `head` may close the output early, which is not an error.
-pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), Failure> {
+pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), ToolError> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_ref()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -184,8 +183,8 @@ pub fn print_for_reader(text: impl AsRef<[u8]>) -> Result<(), Failure> {
 }
 
 /// Returns whether golden files are written (`--accept`) or compared.
-pub fn mode(accept: bool) -> Result<Mode, Failure> {
-    if accept { Mode::accept().map_err(Failure::usage) } else { Ok(Mode::Compare) }
+pub fn mode(accept: bool) -> Result<Mode, ToolError> {
+    if accept { Mode::accept().map_err(ToolError::usage) } else { Ok(Mode::Compare) }
 }
 
 /// Opens the trace of a run, or a recording. Skips the byte order mark that some editors write.

@@ -1,7 +1,7 @@
 //! `master compare`: runs one script under several protocols, and prints their metrics side by side.
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
@@ -13,14 +13,14 @@ use splitbrain_sim::experiment::{
 };
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, Failure, conclude, listen, print, read_source, scratch_directory, spawner, tell};
+use crate::common::{Extent, conclude, listen, print, read_source, scratch_directory, spawner, tell};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
-pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
+pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
     let names = &arguments.protocols;
     if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
-        return Err(Failure::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
+        return Err(ToolError::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
     }
     let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit)?;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
@@ -41,7 +41,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
 }
 
 /// Refuses a script that cannot run under one of these protocols, and names those under which it can.
-fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Protocol]) -> Result<(), Failure> {
+fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Protocol]) -> Result<(), ToolError> {
     let (mut possible, mut texts) = (Vec::new(), Vec::new());
     for protocol in protocols {
         match check(&script.statements, Some(protocol)) {
@@ -58,7 +58,7 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
         let possible = possible.join(",");
         texts.push(format!("help: this script can be run with `--protocols {possible}`"));
     }
-    Err(Failure::Mistake(texts.join("\n")))
+    Err(ToolError::Mistake(texts.join("\n")))
 }
 
 /// Runs the script under one protocol after the other, until a signal interrupts it.

@@ -2,15 +2,15 @@
 
 use clap::{Command, CommandFactory as _};
 use clap_complete::{Shell, generate};
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_sim::experiment::TABLE;
 
 use crate::arguments::MasterArguments;
-use crate::common::{Failure, print};
+use crate::common::print;
 use crate::manual;
 
 /// Prints the completions of a shell.
-pub fn completions(shell: Shell) -> Result<Verdict, Failure> {
+pub fn completions(shell: Shell) -> Result<Verdict, ToolError> {
     let mut text = Vec::new();
     generate(shell, &mut what_is_typed(), "master", &mut text);
     print(text)

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Shard, Verdict};
+use splitbrain_core::base::{Shard, ToolError, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepProgress};
 use splitbrain_explore::save_new;
 use splitbrain_host::workers;
@@ -15,13 +15,13 @@ use splitbrain_sim::experiment::{check, parse_checked};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
-    Extent, Failure, conclude, is_standard_input, listen, print, processes, read_source, scratch_directory, tell,
+    Extent, conclude, is_standard_input, listen, print, processes, read_source, scratch_directory, tell,
 };
 use crate::findings::check_out;
 use crate::search_progress::{ProgressLine, in_words};
 
 /// Tests the crash points of a script.
-pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
+pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
     let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;

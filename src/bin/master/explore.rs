@@ -4,19 +4,19 @@
 use std::path::Path;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Shard, ShellCommand, Verdict, limits};
+use splitbrain_core::base::{Shard, ShellCommand, ToolError, Verdict, limits};
 use splitbrain_explore::{Campaign, FaultKinds, ProgramSchedule, SearchError, SearchSubject, SearchedPart, SeedRange};
 use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_sim::experiment::{Script, check, parse_checked};
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
-use crate::common::{Extent, Failure, announce, processes, read_source, run_statement, scratch_directory, tell};
+use crate::common::{Extent, announce, processes, read_source, run_statement, scratch_directory, tell};
 use crate::findings::{check_out, print_report, verdict_of};
 use crate::merge::merge_results;
 use crate::search_progress::SearchProgress;
 
 /// Searches for schedules that fail, shrinks and saves them; or merges the results of several machines.
-pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
+pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     if let Some(ExploreCommand::Merge(arguments)) = &arguments.command {
         return merge_results(arguments);
     }
@@ -102,7 +102,7 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
     }
 }
 
-fn read_script(path: &Path) -> Result<Script, Failure> {
+fn read_script(path: &Path) -> Result<Script, ToolError> {
     let (source, _) = read_source(Some(path), None, Extent::Whole)?;
     Ok(parse_checked(&source, |statements| check(statements, None))?)
 }

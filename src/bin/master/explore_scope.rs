@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::json;
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_explore::{
     FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
     ServersUnderTest, StateView, file_name, search_scope,
@@ -12,12 +12,12 @@ use splitbrain_process::WallLimit;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::{ExploreArguments, ReportFormat};
-use crate::common::{Failure, print, prose, tell};
+use crate::common::{print, prose, tell};
 use crate::findings::{check_out, text_of_finding};
 use crate::search_progress::ProgressLine;
 
 /// Searches a scope, and prints what is known of it then.
-pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdict, Failure> {
+pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
     let interruption = listen_for_signals()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
-use splitbrain_core::base::{ShellCommand, Verdict, shell_word};
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict, shell_word};
 use splitbrain_explore::{ReportedSchedule, SearchReport};
 
 use crate::arguments::{ReportFormat, WarningOptions};
-use crate::common::{Failure, conclude, print, prose};
+use crate::common::{conclude, print, prose};
 
 /// Prints the result of a search.
-pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, Failure> {
+pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, ToolError> {
     match format {
         ReportFormat::Human => print(text_of(report)),
         ReportFormat::Json => print(serde_json::to_string(report).expect("texts and numbers") + "\n"),
@@ -73,10 +73,10 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
 }
 
 /// Returns an error if the directory for found scripts is a file.
-pub fn check_out(path: &Path) -> Result<(), Failure> {
+pub fn check_out(path: &Path) -> Result<(), ToolError> {
     if path.is_dir() || !path.exists() {
         return Ok(());
     }
     let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", path.display());
-    Err(Failure::Mistake(text))
+    Err(ToolError::Mistake(text))
 }

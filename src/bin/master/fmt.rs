@@ -4,22 +4,22 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use splitbrain_core::base::{ShellCommand, Verdict};
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_host::whole_file::write_whole;
 use splitbrain_script as script;
 use splitbrain_sim::experiment::parse_checked;
 
 use crate::arguments::FormatArguments;
-use crate::common::{Extent, Failure, is_standard_input, print, read_source, tell};
+use crate::common::{Extent, is_standard_input, print, read_source, tell};
 
 /// Writes a script on standard output, or in place.
-pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
+pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
     let path = arguments.script.as_deref().filter(|path| !is_standard_input(Some(path)));
     let (source, bytes) = read_source(path, arguments.format, Extent::Whole)?;
     // `master fmt FILE > FILE`: the shell has truncated the script before this program started.
     if let Some(path) = path.filter(|path| bytes.is_empty() && is_standard_output(path)) {
         let (write, path) = (ShellCommand::new("master fmt --write").path(path), path.display());
-        return Err(Failure::usage(format!(
+        return Err(ToolError::usage(format!(
             "{path} is empty: the shell's output redirection truncated it; use `{write}` to format a file in \
              place"
         )));
@@ -34,7 +34,7 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
         Some(path) if text.as_bytes() != bytes => write_whole(path, &text)?,
         Some(_) => {}
         None if arguments.write => {
-            return Err(Failure::usage("--write needs the path of a script"));
+            return Err(ToolError::usage("--write needs the path of a script"));
         }
         None => return print(text),
     }

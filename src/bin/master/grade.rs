@@ -4,20 +4,20 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_console::erase_progress;
 use splitbrain_container::{Orphans, ResourceLimits};
-use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::base::{ToolError, Verdict, counted};
 use splitbrain_grade::{BoxRules, Course, GradingEvent, read_scripts, summary_line};
 use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::{GradeArguments, OnOrOff};
-use crate::common::{Failure, conclude, print_for_reader, prose, tell};
+use crate::common::{conclude, print_for_reader, prose, tell};
 use crate::search_progress::ProgressLine;
 
 /// The most seeds of one script.
 const MAX_SEEDS: u64 = 1_000;
 
 /// Grades submissions, and prints a line for each. Points that are lost are no failure of this command.
-pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
+pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
     let course = course(arguments)?;
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
@@ -83,11 +83,11 @@ fn time_left(seconds: u64) -> String {
     }
 }
 
-fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
+fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
     let GradeArguments { scripts, snapshots, program, .. } = arguments;
     let (first, last) = arguments.seeds;
     if last - first >= MAX_SEEDS {
-        return Err(Failure::usage(format!("--seeds: too many seeds; the maximum is {MAX_SEEDS}")));
+        return Err(ToolError::usage(format!("--seeds: too many seeds; the maximum is {MAX_SEEDS}")));
     }
     let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
@@ -113,9 +113,9 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
 }
 
 /// Returns the path of an option's directory without links.
-fn existing(option: &str, folder: &Path) -> Result<PathBuf, Failure> {
+fn existing(option: &str, folder: &Path) -> Result<PathBuf, ToolError> {
     let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
     found.ok_or_else(|| {
-        Failure::usage(format!("{option}: expected an existing directory other than /, found {}", folder.display()))
+        ToolError::usage(format!("{option}: expected an existing directory other than /, found {}", folder.display()))
     })
 }

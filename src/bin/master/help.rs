@@ -1,17 +1,17 @@
 //! `master help`: explains the program, its subcommands and the commands of scripts, and prints the manual.
 
 use clap::CommandFactory as _;
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_explore::planted::BUGS;
 use splitbrain_sim::experiment::{nearest_command, reference, reference_of, reference_of_topic, reference_of_yaml};
 
 use crate::arguments::MasterArguments;
-use crate::common::{Failure, print, prose};
+use crate::common::{print, prose};
 use crate::manual;
 
 /// Explains a topic. With the topic `commands`, `name` is the command to explain, and with `manual`, the page to
 /// print. If it is empty, all of them are listed.
-pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
+pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, ToolError> {
     let text = match topic {
         None => Some(MasterArguments::command().render_help().to_string()),
         Some("commands") if name.is_empty() => Some(reference()),
@@ -31,9 +31,9 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
         (Some(text), _) => print(format!("{}\n", text.trim_end())),
         (None, Some("commands")) => {
             let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-            Err(Failure::usage(format!("unknown command `{name}`; {near}`master help commands` lists all commands")))
+            Err(ToolError::usage(format!("unknown command `{name}`; {near}`master help commands` lists all commands")))
         }
-        (None, topic) => Err(Failure::usage(format!(
+        (None, topic) => Err(ToolError::usage(format!(
             "unknown help topic `{}`; try `master help`, `master help commands`, `master help yaml` or \
              `master help manual`",
             topic.unwrap_or_default()
@@ -51,7 +51,7 @@ fn subcommand_help(name: &str, inner: &str) -> Option<String> {
 }
 
 /// Prints the bugs that `--plant` accepts, each with what it does wrong.
-pub fn list_planted_bugs() -> Result<Verdict, Failure> {
+pub fn list_planted_bugs() -> Result<Verdict, ToolError> {
     let width = BUGS.iter().map(|bug| bug.name.len()).max().unwrap_or(0);
     print(BUGS.iter().map(|bug| prose(&format!("{:width$}  {}\n", bug.name, bug.summary))).collect::<String>())
 }

@@ -6,17 +6,17 @@ use std::ops::Range;
 use std::path::Path;
 
 use splitbrain_console::colour::standard_error;
-use splitbrain_core::base::{NodeName, SystemError, Verdict, limits};
+use splitbrain_core::base::{NodeName, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::trace::Sink;
 use splitbrain_script::Source;
 
 use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
-use crate::common::{Failure, print, run_statement, tell};
+use crate::common::{print, run_statement, tell};
 use crate::nemesis::nemesis;
 use crate::run::run_written;
 
 /// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
-pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
+pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, ToolError> {
     let MaelstromArguments { seed: first, test_count, .. } = *arguments;
     let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
     // The script warns of the other options that its workload does not use.
@@ -46,7 +46,7 @@ fn in_words(verdict: Verdict) -> &'static str {
     }
 }
 
-fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, Failure> {
+fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, ToolError> {
     let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
     let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
     run_written(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
@@ -70,7 +70,7 @@ fn print_logs(nodes: &Path) -> Result<(), SystemError> {
 }
 
 /// Returns the numbers of the nodes: those of n1 to n5 are 1 to 5.
-fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, Failure> {
+fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, ToolError> {
     let listed = match &arguments.nodes_file {
         Some(path) => {
             let reading = || format!("read the names of nodes in {}", path.display());
@@ -87,17 +87,17 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, Failure> {
     let is_usual = |(number, name): (u32, &&str)| *name == format!("n{number}");
     let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > limits::CLUSTER_SERVERS {
-        return Err(Failure::Mistake(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
+        return Err(ToolError::Mistake(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
     }
     if !(first..).zip(&names).all(is_usual) {
         let hint = format!("use --node-count {count}, or names such as n1,n2,n3");
-        return Err(Failure::Mistake(format!("error: nodes must be numbered consecutively; {hint}")));
+        return Err(ToolError::Mistake(format!("error: nodes must be numbered consecutively; {hint}")));
     }
     Ok(first..first + count)
 }
 
 /// Returns the script for a command line of Maelstrom.
-fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failure> {
+fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolError> {
     let MaelstromArguments { workload, bin, arguments: program_arguments, rate, time_limit, .. } = arguments;
     let numbers = node_numbers(arguments)?;
     let servers: Vec<_> = numbers.clone().map(NodeName::node).collect();
@@ -108,10 +108,10 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
         && let Some((program, rest)) = bin.split_once(' ')
     {
         let hint = format!("put the program's arguments at the end: --bin {program} -- {rest}");
-        return Err(Failure::Mistake(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
+        return Err(ToolError::Mistake(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
     }
     let program = std::iter::once(bin.as_str()).chain(program_arguments.iter().map(String::as_str));
-    let program = shlex::try_join(program).map_err(|error| Failure::Mistake(format!("error: --bin: {error}")))?;
+    let program = shlex::try_join(program).map_err(|error| ToolError::Mistake(format!("error: --bin: {error}")))?;
     let mut script = format!("seed {seed}\n{}\n", run_statement(&program));
     let _ = match numbers {
         Range { start: 0, end } => writeln!(script, "nodes {end}"),

@@ -39,10 +39,10 @@ use std::process::ExitCode;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
-use common::{Failure, explain, tell};
+use common::{explain, tell};
 use mimalloc::MiMalloc;
 use splitbrain_console::colour::{exit_with, with_suggestion};
-use splitbrain_core::base::{ShellCommand, Verdict};
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_host::{diagnostic_log, signals};
 
 #[global_allocator]
@@ -84,11 +84,11 @@ fn main() -> ExitCode {
         Some(MasterCommand::Man { directory }) => man::man(&directory),
     };
     let verdict = result.unwrap_or_else(|failure| match failure {
-        Failure::Mistake(text) => {
+        ToolError::Mistake(text) => {
             tell(text);
             Verdict::Mistake
         }
-        Failure::Environment(error) => explain(error),
+        ToolError::Environment(error) => explain(error),
     });
     signals::exit_code(verdict)
 }

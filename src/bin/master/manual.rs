@@ -1,9 +1,8 @@
 //! `master help manual`: prints the pages of the manual. They are embedded, because `cargo install` copies only programs.
 
+use splitbrain_core::base::ToolError;
 use splitbrain_script::nearest;
 use splitbrain_sim::experiment::in_columns;
-
-use crate::common::Failure;
 
 macro_rules! pages {
     ($($name:literal),* $(,)?) => {
@@ -73,12 +72,12 @@ pub fn name_in(link: &str) -> &str {
 }
 
 /// Returns a page, without the comments for contributors. The name may be written as in a link.
-pub fn page(name: &str) -> Result<String, Failure> {
+pub fn page(name: &str) -> Result<String, ToolError> {
     let stem = name_in(name);
     if let Some((_, text)) = PAGES.iter().find(|(known, _)| *known == stem) {
         let text: String = text.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
         return Ok(format!("{text}\n---\n{FOOTER}"));
     }
     let near = nearest(stem, names()).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-    Err(Failure::usage(format!("unknown manual page `{name}`; {near}`master help manual` lists all pages")))
+    Err(ToolError::usage(format!("unknown manual page `{name}`; {near}`master help manual` lists all pages")))
 }

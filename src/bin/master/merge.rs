@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_explore::merge;
 
 use crate::arguments::MergeArguments;
-use crate::common::Failure;
 use crate::findings::{check_out, print_report, verdict_of};
 
 /// The extension of files with results.
@@ -17,12 +16,12 @@ const EXTENSION: &str = "json";
 
 /// Merges the results in a directory. Also saves the found scripts, because another machine may have saved them on its
 /// own disk.
-pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
+pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
     let directory = &arguments.results;
     let files = read_results(directory)?;
     let name = directory.display();
-    let invalid = |error| Failure::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
+    let invalid = |error| ToolError::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
     let mut report = merge(&files).map_err(invalid)?;
     for found in report.found.iter_mut().chain(&mut report.found_later) {
         let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
@@ -46,13 +45,13 @@ fn results_of(name: &str, text: &str) -> Vec<(String, String)> {
 }
 
 /// Returns the names and texts of all results in a directory, in the order of their names.
-fn read_results(directory: &Path) -> Result<Vec<(String, String)>, Failure> {
+fn read_results(directory: &Path) -> Result<Vec<(String, String)>, ToolError> {
     if !directory.is_dir() {
         let text = format!(
             "error: `{}` is not a directory; expected the directory that contains the results of all shards",
             directory.display()
         );
-        return Err(Failure::Mistake(text));
+        return Err(ToolError::Mistake(text));
     }
     let unreadable = |path: &Path, source| SystemError { attempt: format!("read {}", path.display()), source };
     let mut files = Vec::new();

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::base::{ToolError, Verdict, counted};
 use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_process::TimeMode;
@@ -11,11 +11,11 @@ use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
 
 use crate::arguments::ReplayArguments;
-use crate::common::{Failure, listen, open_trace, print, prose, scratch_directory, spawner, tell};
+use crate::common::{listen, open_trace, print, prose, scratch_directory, spawner, tell};
 
 /// Replays a recording, or the trace in a file or in the directory of a record. Prints whether the nodes behaved as
 /// before.
-pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
+pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
     let path = if arguments.record.is_dir() { arguments.record.join(TRACE) } else { arguments.record.clone() };
     let name = path.display();
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
@@ -26,7 +26,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
         let (nodes, _removal) = scratch_directory(&interruption)?;
         let folder = nodes.path().join("nodes");
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, time, &interruption);
-        Ok::<_, Failure>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
+        Ok::<_, ToolError>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
     };
     // A pipe can be read only once.
     let may_retry = path.is_file();
@@ -80,12 +80,12 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     }
 }
 
-fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, Failure> {
+fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, ToolError> {
     print(prose(&format!("{name}: undecided: nothing was replayed; {reason}\n")))?;
     Ok(Verdict::Undecided)
 }
 
-fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Verdict, Failure> {
+fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Verdict, ToolError> {
     let RecordingReplay { node, inputs, outputs, end } = recording;
     let how = match &end {
         RecordingEnd::Whole => String::new(),

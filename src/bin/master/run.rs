@@ -8,7 +8,7 @@ use std::path::Path;
 use splitbrain_console::colour::{has_colours, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
@@ -25,19 +25,19 @@ use splitbrain_sim::experiment::{
 use crate::answers::broken_promise;
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::common::{
-    Extent, Failure, conclude, explain, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell,
+    Extent, conclude, explain, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell,
 };
 use crate::memory::MemoryWatch;
 use crate::repeat::{can_be_read_again, record_line, repeat_line};
 use crate::snapshots::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
-pub fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
+pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
     let mode = mode(arguments.accept)?;
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         let for_scripts = [("--wall-limit", arguments.limits.run.is_some()), ("--strict", arguments.strict)];
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
-            return Err(Failure::usage(format!("{option} cannot be used at the interactive prompt")));
+            return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
         }
         return recorded(arguments, mode, RunSource::Prompt, None, &|recording| {
             let (verdict, gaps) = prompt(
@@ -63,7 +63,7 @@ pub fn run_written(
     source: &Source,
     bytes: &[u8],
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
-) -> Result<Verdict, Failure> {
+) -> Result<Verdict, ToolError> {
     run_parsed(arguments, Mode::Compare, source, bytes, RunSource::Written, after_run)
 }
 
@@ -75,13 +75,13 @@ fn run_parsed(
     bytes: &[u8],
     mut kind: RunSource,
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
-) -> Result<Verdict, Failure> {
+) -> Result<Verdict, ToolError> {
     let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
     let own_program = own_program(&script.statements);
     if arguments.in_process
         && let Some(own) = own_program
     {
-        return Err(Failure::usage(format!(
+        return Err(ToolError::usage(format!(
             "{}:{}: `run` starts a separate process, so it cannot be used with --in-process",
             script.source_name, own.place.line
         )));
@@ -167,11 +167,11 @@ fn standard_output(source: RunSource) -> Result<Sink, SystemError> {
 }
 
 /// Creates a file for packets, or replaces the one of an earlier run.
-fn create_capture(path: &Path) -> Result<Sink, Failure> {
+fn create_capture(path: &Path) -> Result<Sink, ToolError> {
     // A capture begins with the number of its first block, and names the program within that block.
     if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
         let path = path.display();
-        return Err(Failure::usage(format!(
+        return Err(ToolError::usage(format!(
             "`{path}` exists and is not a capture written by --pcap; choose another name"
         )));
     }
@@ -224,7 +224,7 @@ fn recorded(
     source: RunSource,
     script: Option<&Script>,
     run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
-) -> Result<Verdict, Failure> {
+) -> Result<Verdict, ToolError> {
     if let Some(parent) = arguments.parent {
         follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master test`".to_owned()))?;
     }

@@ -9,7 +9,7 @@ use splitbrain_console::colour::{has_colours, standard_error};
 use splitbrain_console::width;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
-use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict, listed};
+use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, ToolError, Verdict, listed};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
@@ -28,7 +28,7 @@ use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, 
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner, tell,
+    Extent, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner, tell,
 };
 use crate::picture_watch::PictureWatch;
 
@@ -56,7 +56,7 @@ struct DrawnRun {
 }
 
 /// Draws a run, or two side by side.
-pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
+pub fn show(arguments: &ShowArguments) -> Result<Verdict, ToolError> {
     let runs = chosen_runs(arguments)?;
     for file in arguments.html.iter().chain(&arguments.svg) {
         refuse_foreign(file)?;
@@ -98,7 +98,7 @@ struct Viewer<'a> {
 }
 
 impl Viewer<'_> {
-    fn show_one(&self, run: &mut DrawnRun, paint: Paint) -> Result<Verdict, Failure> {
+    fn show_one(&self, run: &mut DrawnRun, paint: Paint) -> Result<Verdict, ToolError> {
         let arguments = self.arguments;
         let DrawnRun { name, trace, diagram, verdict, errors } = run;
         let view = view(arguments, &[diagram])?;
@@ -127,7 +127,7 @@ impl Viewer<'_> {
     }
 
     /// Reads a recorded run, or runs a script. `folder` is for the files of that run.
-    fn draw(&self, run: &ChosenRun<'_>, folder: &Path) -> Result<DrawnRun, Failure> {
+    fn draw(&self, run: &ChosenRun<'_>, folder: &Path) -> Result<DrawnRun, ToolError> {
         let arguments = self.arguments;
         // Standard error would write over the screen of a pager.
         let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
@@ -137,7 +137,7 @@ impl Viewer<'_> {
         let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
         let (trace, verdict, gaps) = match saved_trace(run.source) {
             Some(_) if arguments.warnings.deny_warnings => {
-                return Err(Failure::usage("--deny-warnings needs a script; a saved run is only shown"));
+                return Err(ToolError::usage("--deny-warnings needs a script; a saved run is only shown"));
             }
             Some(trace) => {
                 if let Some(watch) = &watch {
@@ -156,11 +156,11 @@ impl Viewer<'_> {
             return Err(too_high(format_args!("more than {MAX_PICTURE_HEIGHT}")));
         }
         let mut diagram = read_diagram(open_trace(&trace)?).map_err(|error| match error {
-            TraceError::OutOfMemory { .. } => Failure::Environment(SystemError {
+            TraceError::OutOfMemory { .. } => ToolError::Environment(SystemError {
                 attempt: format!("read {}", trace.display()),
                 source: std::io::Error::other(error),
             }),
-            _ => Failure::usage(format!("{}: {error}", trace.display())),
+            _ => ToolError::usage(format!("{}: {error}", trace.display())),
         })?;
         diagram.add_missing_warnings(&gaps);
         let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
@@ -183,14 +183,14 @@ impl Viewer<'_> {
         errors: Option<Memory>,
         watch: Option<&PictureWatch>,
         trace: &Path,
-    ) -> Result<(Verdict, Vec<Gap>), Failure> {
+    ) -> Result<(Verdict, Vec<Gap>), ToolError> {
         let Self { arguments, interruption, .. } = *self;
         let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
         // Nodes in memory are faster, and behave like processes. Only the user's programs need processes.
         let in_process = own_program(&script.statements).is_none();
         if !in_process && arguments.plant.is_some() {
-            return Err(Failure::usage("--plant works only with the built-in servers, but the script uses `run`"));
+            return Err(ToolError::usage("--plant works only with the built-in servers, but the script uses `run`"));
         }
         let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
         let lines = TraceLines::new(match watch {
@@ -222,13 +222,13 @@ impl Viewer<'_> {
     }
 
     /// Adds the state of the servers at each step, by replaying the trace.
-    fn add_states(&self, diagram: &mut Diagram, trace: &Path) -> Result<(), Failure> {
+    fn add_states(&self, diagram: &mut Diagram, trace: &Path) -> Result<(), ToolError> {
         let in_process = !diagram.has_own_program;
         let attempt = |assumed: Revision| {
             // Each attempt needs empty disks.
             let nodes = self.directory.join(format!("replayed-{}", assumed.name()));
             let mut spawner = self.spawner(in_process, nodes);
-            Ok::<_, Failure>(read_states(open_trace(trace)?, assumed, &mut *spawner, self.interruption))
+            Ok::<_, ToolError>(read_states(open_trace(trace)?, assumed, &mut *spawner, self.interruption))
         };
         let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
         diagram.states = states;
@@ -242,10 +242,10 @@ impl Viewer<'_> {
     }
 }
 
-fn too_high(height: impl std::fmt::Display) -> Failure {
+fn too_high(height: impl std::fmt::Display) -> ToolError {
     let hint =
         "use --html FILE for the whole run, or select a part with --why, --around, --from, --to, --node or --type";
-    Failure::usage(format!(
+    ToolError::usage(format!(
         "the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; {hint}"
     ))
 }
@@ -279,12 +279,12 @@ fn with_verdict(body: String, is_log: bool, diagram: &Diagram, view: &View, pain
 }
 
 /// Returns one run; or two, if there are two scripts, seeds or protocols.
-fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure> {
+fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, ToolError> {
     let ShowArguments { source, other, seed, protocol, .. } = arguments;
     let sources: Vec<_> = std::iter::once(source).chain(other).collect();
     let count = sources.len().max(seed.len()).max(protocol.len());
     if count > 2 {
-        return Err(Failure::usage("at most two runs can be shown side by side"));
+        return Err(ToolError::usage("at most two runs can be shown side by side"));
     }
     let for_one = [
         ("--svg", arguments.svg.is_some()),
@@ -293,7 +293,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
         ("--why", arguments.why.is_some()),
     ];
     if let Some((option, _)) = for_one.iter().find(|(_, is_given)| *is_given && count == 2) {
-        return Err(Failure::usage(format!("{option} cannot be used when comparing two runs")));
+        return Err(ToolError::usage(format!("{option} cannot be used when comparing two runs")));
     }
     let planted = planted_bug(arguments).map(|bug| &bug.protocol);
     // An option that is given once is used for both runs.
@@ -322,9 +322,9 @@ fn planted_bug(arguments: &ShowArguments) -> Option<&'static PlantedBug> {
 }
 
 /// Returns an error if a file would be replaced that is not a drawing of splitbrain.
-fn refuse_foreign(file: &Path) -> Result<(), Failure> {
+fn refuse_foreign(file: &Path) -> Result<(), ToolError> {
     if ![PAGE_MARK, PICTURE_MARK].iter().any(|mark| may_be_replaced(file, mark)) {
-        return Err(Failure::usage(format!(
+        return Err(ToolError::usage(format!(
             "{} exists and is not a splitbrain report or diagram; choose another name",
             file.display()
         )));
@@ -332,7 +332,7 @@ fn refuse_foreign(file: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-fn write(file: &Path, text: &str) -> Result<(), Failure> {
+fn write(file: &Path, text: &str) -> Result<(), ToolError> {
     fs::write(file, text).map_err(SystemError::while_trying(|| format!("write {}", file.display())))?;
     tell(format_args!("written: {}", file.display()));
     Ok(())
@@ -350,23 +350,23 @@ fn chosen_part(arguments: &ShowArguments) -> View {
     }
 }
 
-fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failure> {
+fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, ToolError> {
     let [diagram, ..] = diagrams else { unreachable!("at least one run is shown") };
     let mut view = chosen_part(arguments);
     let end = diagrams.iter().map(|diagram| diagram.end).max().unwrap_or_default();
     if view.from > end {
-        return Err(Failure::usage(format!("--from is after the end of the run, which is at {end} s")));
+        return Err(ToolError::usage(format!("--from is after the end of the run, which is at {end} s")));
     }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
-        return Err(Failure::usage(format!("--node: unknown node {node}; the nodes are {}", listed(&diagram.nodes))));
+        return Err(ToolError::usage(format!("--node: unknown node {node}; the nodes are {}", listed(&diagram.nodes))));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
     types.extend(diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()).then_some(DISK_CALL_TYPE));
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {
         types.sort_unstable();
         types.dedup();
-        return Err(Failure::usage(format!(
+        return Err(ToolError::usage(format!(
             "--type: the run has no message of type `{unknown}`; its types are {}",
             types.join(", ")
         )));
@@ -385,7 +385,7 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
 /// Returns the index of the operation that is written as `text`: `get c1 x`, or `get x`. For a request of a workload the
 /// values are enough, as in the workload's report: `cas 0 1` finds `cas from=0 key=5 to=1`. Of several it is the first
 /// whose answer is wrong, or else the last.
-fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, Failure> {
+fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, ToolError> {
     let words = |text: &str| text.replace(['\'', '"'], "").split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     let wanted = words(text);
     // The client may be missing, or come second as in a script, or first as in a diagram.
@@ -413,7 +413,7 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
     };
     find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
         let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
-        Failure::usage(format!(
+        ToolError::usage(format!(
             "{option}: no operation matches `{text}`; the operations include:{}",
             known.collect::<String>()
         ))

@@ -7,7 +7,7 @@ use anstream::AutoStream;
 use clap::ColorChoice;
 use splitbrain_console::terminal_width;
 use splitbrain_container::Orphans;
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
@@ -19,14 +19,14 @@ use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
-use crate::common::{Failure, OWN_PROGRAM, mode, tell};
+use crate::common::{OWN_PROGRAM, mode, tell};
 use crate::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// Compares scripts with their golden files, or writes the golden files.
-pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
+pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
     let mode = mode(arguments.accept)?;
     let mut reports = reports(arguments)?;
     // These come first, so that a signal leaves neither a process nor a temporary directory behind.
@@ -58,7 +58,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     }
 }
 
-fn reports(arguments: &TestArguments) -> Result<Reporters, Failure> {
+fn reports(arguments: &TestArguments) -> Result<Reporters, ToolError> {
     let choice = match arguments.color {
         ColorChoice::Auto => AutoStream::choice(&io::stdout()),
         ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,

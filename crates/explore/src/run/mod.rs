@@ -11,16 +11,13 @@ pub mod tally;
 pub mod traffic;
 
 use std::collections::BTreeSet;
-use std::io;
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
-use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_core::trace::Observer;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::{InMemory, Interruption, ProtocolError, RunError, Spawner};
-use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
-};
+use splitbrain_sim::experiment::{OnFinding, RunOptions, Runner, ScriptOutcome, run_script_with_promises};
 
 use crate::plan::Plan;
 use crate::planted::PlantedBug;
@@ -64,7 +61,7 @@ impl ServersUnderTest {
             Some(bug) => (bug.wrap)(correct),
             None => correct,
         };
-        let options = silent_options(spawner, interruption, OnFinding::SkipRest);
+        let options = RunOptions { on_finding: OnFinding::SkipRest, ..RunOptions::silent(spawner, interruption) };
         RunConfig { options: RunOptions { protocol: Some(self.protocol), ..options }, switches: self.switches }
     }
 }
@@ -112,22 +109,6 @@ pub struct RunConfig {
     pub options: RunOptions,
     /// The faults that schedules may have, and the checks of `verify all`.
     pub switches: SearchSwitches,
-}
-
-/// Returns the options for a run that prints nothing.
-#[must_use]
-pub fn silent_options(spawner: Box<dyn Spawner>, interruption: &Interruption, on_finding: OnFinding) -> RunOptions {
-    RunOptions {
-        seed: None,
-        protocol: None,
-        form: OutputForm::Plain,
-        snapshots: SnapshotOutput::Printed,
-        on_finding,
-        spawner,
-        interruption: interruption.clone(),
-        out: Sink::new("standard output", io::sink()),
-        err: Sink::new("standard error", io::sink()),
-    }
 }
 
 /// A function that chooses the lines of a run while it runs.

@@ -9,12 +9,12 @@ use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash}
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::{InMemory, Interruption};
-use splitbrain_sim::experiment::OnFinding;
+use splitbrain_sim::experiment::RunOptions;
 
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::failure::{FailureCause, RunFailure};
-use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest, silent_options};
+use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
 
@@ -117,7 +117,7 @@ impl ProgramRunner {
 
     fn next_run(&self) -> Result<RunConfig, SystemError> {
         let spawner = Box::new(self.processes.for_next_run()?);
-        let options = silent_options(spawner, &self.interruption, OnFinding::Continue);
+        let options = RunOptions::silent(spawner, &self.interruption);
         Ok(RunConfig { options, switches: SearchSwitches::whole() })
     }
 }
