@@ -54,7 +54,8 @@ impl CrashScript {
         let last = |is_meant: fn(&Statement) -> bool| {
             lines.iter().rposition(|line| line.statement().is_some_and(|it| it.and_nested().any(is_meant)))
         };
-        let has_open_workload = last(|one| one.action.begins_workload()) > last(|one| one.command.name == "require");
+        let has_open_workload =
+            last(|one| one.action.facts().workload_time.is_some()) > last(|one| one.command.name == "require");
         let prepared = Self {
             name,
             crashes: (0..lines.len()).filter(|index| injects(&lines[*index], ScriptedFault::CrashNow)).collect(),
@@ -148,7 +149,7 @@ impl CrashScript {
 }
 
 fn injects(line: &PlanLine, fault: ScriptedFault) -> bool {
-    line.statement().is_some_and(|statement| statement.action.fault() == Some(fault))
+    line.statement().is_some_and(|statement| statement.action.facts().fault == Some(fault))
 }
 
 fn example_check(server: NodeName) -> String {

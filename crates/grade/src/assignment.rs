@@ -96,7 +96,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let golden = goldens.map(|goldens| goldens.join(&name)).filter(|golden| golden.is_dir());
     let statements = || script.statements.iter().flat_map(Statement::and_nested);
     // A snapshot checks something only with a golden file.
-    let is_snapshot = |statement: &Statement| statement.action.snapshot_name().is_some();
+    let is_snapshot = |statement: &Statement| statement.action.facts().snapshot_name.is_some();
     let is_compared = |golden: &PathBuf| golden.join(TRANSCRIPT).exists() || statements().any(is_snapshot);
     if !statements().any(|statement| statement.command.is_check && !is_snapshot(statement))
         && !golden.as_ref().is_some_and(is_compared)

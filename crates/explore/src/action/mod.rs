@@ -110,7 +110,7 @@ impl Action {
     pub fn wait_time(&self) -> Option<Span> {
         match self {
             Self::Wait(time) => Some(*time),
-            Self::User(user) => user.statement.action.waits_for(),
+            Self::User(user) => user.statement.action.facts().waits_for,
             _ => None,
         }
     }
@@ -119,7 +119,7 @@ impl Action {
     pub fn workload_time(&self) -> Option<Span> {
         match self {
             Self::Workload(workload) => Some(workload.time),
-            Self::User(user) => user.statement.action.workload_time(),
+            Self::User(user) => user.statement.action.facts().workload_time,
             _ => None,
         }
     }

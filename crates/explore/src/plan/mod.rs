@@ -94,7 +94,7 @@ impl Plan {
     pub fn compile(script: &Script) -> Self {
         let mut lines = vec![PlanLine::user(Action::Seed(seed_of(&script.statements)))];
         for mut statement in script.statements.iter().cloned() {
-            if statement.action.seed().is_some() {
+            if statement.action.facts().seed.is_some() {
                 if statement.command.phase == Phase::Setting {
                     continue;
                 }
@@ -189,7 +189,7 @@ impl Plan {
 #[must_use]
 pub fn is_check(statement: &Statement, is_in_period: bool) -> bool {
     statement.and_nested().any(|statement| {
-        let is_compared = statement.command.is_check && statement.action.snapshot_name().is_none();
+        let is_compared = statement.command.is_check && statement.action.facts().snapshot_name.is_none();
         is_compared || statement.command.must_succeed || is_exec(statement) && !is_in_period
     })
 }

@@ -28,7 +28,7 @@ fn only_the_first_line_sets_the_seed() {
     for script in ["seed 7\ncluster servers=1\n", "cluster seed=7 servers=1\n", "cluster: {servers: 1, seed: 7}\n"] {
         let plan = compiled(script);
         assert_eq!(plan.to_string(), "seed 7\ncluster servers=1\n");
-        assert_eq!(plan.lines[1].statement().unwrap().action.seed(), None);
+        assert_eq!(plan.lines[1].statement().unwrap().action.facts().seed, None);
     }
 }
 

@@ -81,7 +81,7 @@ impl Plan {
         // The slots of the open period, if there is one.
         let (mut slots, mut is_in_block) = (Vec::<FaultSlot>::new(), false);
         for line in self.lines {
-            if let Some(mark) = line.statement().and_then(|statement| statement.action.fault_mark()) {
+            if let Some(mark) = line.statement().and_then(|statement| statement.action.facts().fault_mark) {
                 if mark != FaultMark::End {
                     lines.push(PlanLine::user(Action::BeginPeriod));
                     let time = if let FaultMark::For(time) = mark { time } else { Span(0) };
@@ -143,7 +143,7 @@ impl Plan {
         // These begin earlier, and are checked when they end.
         let runs_in_background = |statement: &Statement| {
             let is_async = statement.command.nested == Some(Nested::Operation);
-            statement.action.begins_workload() || is_async && is_exec(statement.nested())
+            statement.action.facts().workload_time.is_some() || is_async && is_exec(statement.nested())
         };
         let is_in_period = |index: usize| {
             let is_around = |slots: &[FaultSlot]| (slots[0].position..slots[slots.len() - 1].position).contains(&index);

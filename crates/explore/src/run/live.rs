@@ -165,7 +165,7 @@ impl LiveRun {
 
 /// Returns whether a statement may cause ever more messages, so that a run without an end is not the servers' fault.
 pub(super) fn may_flood(statement: &Statement) -> bool {
-    statement.action.fault() == Some(ScriptedFault::DuplicateEverything)
+    statement.action.facts().fault == Some(ScriptedFault::DuplicateEverything)
 }
 
 /// Parses a whole script. Its errors are returned as they are shown to users.

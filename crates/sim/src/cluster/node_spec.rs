@@ -136,9 +136,10 @@ pub enum ProgramNetwork {
 }
 
 /// The requests that reach a program. Each kind includes the earlier ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RequestKinds {
     /// None: the program uses TCP or UDP, and nothing translates requests for it.
+    #[default]
     Nothing,
     /// Those of a key-value store, through a gateway or commands at the server.
     KeyValue,

@@ -8,7 +8,7 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
 
-use crate::experiment::command::{Script, Statement};
+use crate::experiment::command::{LeaderUse, Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::commands::stalls::check_stalls;
@@ -49,14 +49,14 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
                 diagnostics.push(refuse_protocol(statement, chosen));
             }
         }
-        tells_leader |= statement.action.tells_leader();
+        tells_leader |= statement.action.facts().tells_leader;
         if is_networked && !tells_leader {
             diagnostics.extend(check_leader_command(statement));
         }
         let without_network = if is_networked { None } else { check_network(statement) };
         diagnostics.extend(without_network.or_else(|| requests.check(statement)));
         requests.note(statement);
-        let listed = statement.action.protocols();
+        let listed = statement.action.facts().protocols;
         if !listed.is_empty() {
             protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
         } else if spec.is_some() {
@@ -82,7 +82,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
     statement.and_nested().find_map(|one| one.action.argument_error(one.place)).or_else(|| {
         let (words, place) =
-            statement.and_nested().skip(1).find_map(|one| Some((one.action.needs_own_line()?, one.place)))?;
+            statement.and_nested().skip(1).find_map(|one| Some((one.action.facts().needs_own_line?, one.place)))?;
         let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
         Some(Diagnostic::new(text, place).label("put this command on a line of its own"))
     })
@@ -100,13 +100,13 @@ pub(super) fn check_command(statement: &Statement, protocols: &[&'static Protoco
 /// script lists none.
 #[must_use]
 pub fn listed_protocols(statements: &[Statement]) -> Vec<&'static Protocol> {
-    statements.iter().flat_map(|statement| statement.action.protocols()).copied().collect()
+    statements.iter().flat_map(|statement| statement.action.facts().protocols).copied().collect()
 }
 
 /// Returns the seed of a script, if the command line names none.
 #[must_use]
 pub fn seed_of(statements: &[Statement]) -> u64 {
-    statements.iter().find_map(|statement| statement.action.seed()).unwrap_or(DEFAULT_SEED)
+    statements.iter().find_map(|statement| statement.action.facts().seed).unwrap_or(DEFAULT_SEED)
 }
 
 /// Returns the first command that makes servers run a user's own program.
@@ -130,7 +130,11 @@ pub fn client_programs(statements: &[Statement]) -> impl Iterator<Item = Vec<Str
 /// Returns the names of the snapshots in a script, including those that a run may not reach.
 #[must_use]
 pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
-    statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.snapshot_name()).collect()
+    statements
+        .iter()
+        .flat_map(Statement::and_nested)
+        .filter_map(|statement| statement.action.facts().snapshot_name)
+        .collect()
 }
 
 /// Returns the servers, and then the clients, that a script joins.
@@ -174,12 +178,12 @@ fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.
 pub(super) fn needs_leader(statement: &Statement) -> bool {
     let names_one = statement.roles.iter().any(|role| role.needs_a_leader());
-    names_one || statement.action.error_without_leader("").is_some()
+    names_one || statement.action.facts().leader_use.is_some()
 }
 
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
-    let running = statement.and_nested().find(|one| one.action.needs().network)?;
+    let running = statement.and_nested().find(|one| one.action.facts().needs.network)?;
     let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
     let diagnostic = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
     Some(diagnostic.help(
@@ -198,7 +202,7 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     let role = roles.find(|role| role.needs_a_leader());
     let message = match role {
         Some(role) => format!("the role `{}` does not exist in {name}", role.word()),
-        None => statement.and_nested().find_map(|statement| statement.action.error_without_leader(name))?,
+        None => statement.and_nested().find_map(|one| error_without_leader(one, name))?,
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
@@ -211,6 +215,15 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     let label = format!("this command needs a leader, but {name} has none");
     let diagnostic = Diagnostic::new(message, statement.place).label(label).help(help);
     Some(diagnostic)
+}
+
+fn error_without_leader(statement: &Statement, protocol: &str) -> Option<String> {
+    let command = statement.command.name;
+    Some(match statement.action.facts().leader_use? {
+        LeaderUse::WholeCommand => format!("`{command}` does not apply to {protocol}, which has no leader"),
+        LeaderUse::ClusterOptions => format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"),
+        LeaderUse::Expectation => format!("cannot use `expect leader` with {protocol}"),
+    })
 }
 
 /// Refuses a type of messages that no node sends under this protocol.

@@ -8,14 +8,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span};
-use splitbrain_core::fault::StallCommand;
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
 
 use crate::cluster::{NodeSpec, RequestKinds, RunError};
-use crate::experiment::state::{Experiment, Settings, StartedCommands};
+use crate::experiment::state::{Experiment, Settings};
 
 /// A parsed and checked script.
 pub type Script = script::Script<Arc<dyn Command>>;
@@ -40,9 +39,9 @@ pub trait Command: Any + fmt::Debug + Send + Sync {
     /// the delays that it sets.
     fn prepare(&self, _settings: &mut Settings) {}
 
-    /// Returns the node that the command starts, unless that node has joined before.
-    fn joins(&self) -> Option<NodeName> {
-        None
+    /// Returns what the runner, checks and searches must know of the command.
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts::default()
     }
 
     /// Returns the operation that the command gives to a client, with that client.
@@ -50,91 +49,8 @@ pub trait Command: Any + fmt::Debug + Send + Sync {
         None
     }
 
-    /// Returns whether the command begins a workload, which continues alongside the commands that follow.
-    fn begins_workload(&self) -> bool {
-        self.workload_time().is_some()
-    }
-
-    /// Returns the duration of the workload that the command begins.
-    fn workload_time(&self) -> Option<Span> {
-        None
-    }
-
-    /// Returns the time that the command lets pass, if it does nothing else.
-    fn waits_for(&self) -> Option<Span> {
-        None
-    }
-
-    /// Returns the fault that the command injects, if a search must know of it.
-    fn fault(&self) -> Option<ScriptedFault> {
-        None
-    }
-
-    /// Returns the mark that the command sets for a search.
-    fn fault_mark(&self) -> Option<FaultMark> {
-        None
-    }
-
-    /// Returns whether this check can run without checking anything. It then counts its own
-    /// [judgments](crate::experiment::Runner::judgments); any other check is one whenever it runs.
-    fn may_lack_evidence(&self) -> bool {
-        false
-    }
-
-    /// Starts the commands that this one runs at nodes, and does not wait for them. Returns `None` if it runs none.
-    ///
-    /// # Errors
-    /// If the run cannot continue.
-    fn start_at_nodes(
-        &self,
-        _experiment: &mut Experiment,
-        _statement: &Statement,
-    ) -> Result<Option<StartedCommands>, RunError> {
-        Ok(None)
-    }
-
-    /// Returns the protocols for which the command declares the script to be valid. Servers run the first one.
-    fn protocols(&self) -> &[&'static Protocol] {
-        &[]
-    }
-
-    /// Returns the seed that the command sets.
-    fn seed(&self) -> Option<u64> {
-        None
-    }
-
-    /// Returns the name of the snapshot that this command takes.
-    fn snapshot_name(&self) -> Option<&str> {
-        None
-    }
-
     /// Returns what the nodes run that start after this command, if the command changes that.
     fn node_spec(&self) -> Option<NodeSpec> {
-        None
-    }
-
-    /// Returns the stall that the command causes.
-    fn stall_command(&self) -> Option<StallCommand> {
-        None
-    }
-
-    /// Returns whether the command may stand between a typed line that ends a program, and its `expect exit`.
-    fn may_precede_expected_exit(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the command tells the master how to find the leader of servers that do not report their role.
-    fn tells_leader(&self) -> bool {
-        false
-    }
-
-    /// Returns what the command needs of the nodes.
-    fn needs(&self) -> NodeNeeds {
-        if self.operation().is_some() { NodeNeeds::NODE_PROTOCOL } else { NodeNeeds::NONE }
-    }
-
-    /// Returns the words for which the command cannot be part of another, because it must be certain to run.
-    fn needs_own_line(&self) -> Option<&'static str> {
         None
     }
 
@@ -144,16 +60,59 @@ pub trait Command: Any + fmt::Debug + Send + Sync {
         None
     }
 
-    /// Returns the error of using the command under `protocol`, which has no leader.
-    fn error_without_leader(&self, _protocol: &str) -> Option<String> {
-        None
-    }
-
     /// Returns what the command asks of a standalone server or client, at whose console it was typed as
     /// `typed_name`. Returns `None` for operations, and for commands that consoles do not have.
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         None
     }
+}
+
+impl dyn Command {
+    /// Returns the command as a `C`, if it is one.
+    pub(super) fn downcast<C: Command>(&self) -> Option<&C> {
+        (self as &dyn Any).downcast_ref()
+    }
+}
+
+/// The properties of a command. They are fields, because a default method is compiled once for each command.
+#[derive(Default)]
+pub struct CommandFacts<'c> {
+    /// The node that it starts, unless that node has joined before.
+    pub joins: Option<NodeName>,
+    /// The duration of the workload that it begins, which continues alongside the commands that follow.
+    pub workload_time: Option<Span>,
+    /// The time that it lets pass, if it does nothing else.
+    pub waits_for: Option<Span>,
+    /// The fault that it injects, if a search must know of it.
+    pub fault: Option<ScriptedFault>,
+    /// The mark that it sets for a search.
+    pub fault_mark: Option<FaultMark>,
+    /// Whether this check can run without checking anything. It then counts its own
+    /// [judgments](crate::experiment::Runner::judgments); any other check is one whenever it runs.
+    pub may_lack_evidence: bool,
+    /// The protocols for which it declares the script to be valid. Servers run the first one.
+    pub protocols: &'c [&'static Protocol],
+    /// The seed that it sets.
+    pub seed: Option<u64>,
+    /// The name of the snapshot that it takes.
+    pub snapshot_name: Option<&'c str>,
+    /// Whether it may come between a typed line that ends a program, and its `expect exit`.
+    pub may_precede_expected_exit: bool,
+    /// Whether it tells the master how to find the leader of servers that do not report their role.
+    pub tells_leader: bool,
+    /// What it needs of the nodes.
+    pub needs: NodeNeeds,
+    /// The words for which it cannot be part of another command, because it must be certain to run.
+    pub needs_own_line: Option<&'static str>,
+    /// The part of it that needs a protocol with a leader.
+    pub(super) leader_use: Option<LeaderUse>,
+}
+
+/// The part of a command that is about the leader.
+pub(super) enum LeaderUse {
+    WholeCommand,
+    ClusterOptions,
+    Expectation,
 }
 
 /// A fault in a script that a search treats specially.
@@ -179,7 +138,7 @@ pub enum FaultMark {
 }
 
 /// What a command needs of the nodes. Scripts are checked against this before they run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeNeeds {
     /// Whether nodes must have a network of their own.
     pub network: bool,

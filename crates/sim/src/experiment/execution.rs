@@ -16,13 +16,14 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     let is_fault = matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
         && statement.command.nested.is_none();
     experiment.fault_periods.have_faults |= is_fault && experiment.fault_periods.is_open;
+    let facts = statement.action.facts();
     // Any other command than a wait or a check may make programs print.
-    if !statement.action.may_precede_expected_exit() && statement.action.snapshot_name().is_none() {
+    if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
         experiment.recheck_outputs()?;
     }
     statement.action.run(experiment, statement)?;
     let can_fail = statement.command.is_check || statement.command.must_succeed;
-    experiment.reports.judgments += u64::from(can_fail && !statement.action.may_lack_evidence());
+    experiment.reports.judgments += u64::from(can_fail && !facts.may_lack_evidence);
     restore_connections(experiment)?;
     let unused = experiment.cluster.switch().take_unused_faults();
     experiment.warn_of_unused(unused)

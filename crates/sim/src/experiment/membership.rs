@@ -14,12 +14,12 @@ use crate::experiment::state::Experiment;
 /// Returns the node that a command joins, if its start must wait for the joins that may follow.
 pub(super) fn deferred_node(experiment: &Experiment, statement: &Statement) -> Option<NodeName> {
     let is_forming = experiment.servers.is_empty() && experiment.consistency() == Consistency::Consensus;
-    if is_forming { statement.action.joins() } else { None }
+    if is_forming { statement.action.facts().joins } else { None }
 }
 
 /// Refuses a server that is not among the members with which the others have started.
 pub(super) fn check_join(experiment: &Experiment, statement: &Statement) -> Option<Diagnostic> {
-    let node = statement.action.joins()?;
+    let node = statement.action.facts().joins?;
     if !node.is_server() || experiment.settings.members.contains(&node) || !has_fixed_members(experiment) {
         return None;
     }

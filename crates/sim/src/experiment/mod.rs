@@ -44,7 +44,9 @@ pub use check::{
     check, client_programs, joined_nodes, listed_protocols, networked_program, own_program, parse_checked, seed_of,
     snapshot_names,
 };
-pub use command::{Command, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement};
+pub use command::{
+    Command, CommandFacts, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement,
+};
 pub use commands::TABLE;
 pub use commands::clusters::clear_seed;
 pub use commands::run::set_threads;

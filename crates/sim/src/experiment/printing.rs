@@ -8,9 +8,9 @@ use std::fmt::Display;
 use splitbrain_core::base::NodeName;
 use splitbrain_script::{Role, Target};
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::RunError;
 use crate::experiment::command::Statement;
-use crate::experiment::roles::resolve_targets;
+use crate::experiment::roles::{Eligible, resolve_targets};
 use crate::experiment::state::Experiment;
 
 /// Prints lines, each after `prefix`.
@@ -30,8 +30,8 @@ pub fn print_each(
     experiment: &mut Experiment,
     statement: &Statement,
     targets: &[Target],
-    eligible: impl Fn(&SimulatedCluster, NodeName) -> bool,
-    print: impl Fn(&mut Experiment, NodeName, &str) -> Result<(), RunError>,
+    eligible: Eligible,
+    print: fn(&mut Experiment, NodeName, &str) -> Result<(), RunError>,
 ) -> Result<(), RunError> {
     let is_single = matches!(targets, [Target::Node(_) | Target::Role(Role::Leader | Role::Random)]);
     for node in resolve_targets(experiment, statement, targets, eligible)? {

@@ -69,14 +69,14 @@ impl RequestCheck {
 
     /// Refuses a built-in client for a server that would never answer it.
     fn check_join(&self, statement: &Statement) -> Option<Diagnostic> {
-        let (client, server) = (statement.action.joins()?, statement.action.needs().server?);
+        let (client, server) = (statement.action.facts().joins?, statement.action.facts().needs.server?);
         let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
         let takes_nothing = self.servers.get(&server) == Some(&RequestKinds::Nothing);
         if is_built_in && takes_nothing { Some(refuse_server(statement, server)) } else { None }
     }
 
     fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {
-        let needs = statement.action.needs();
+        let needs = statement.action.facts().needs;
         match needs.requests {
             RequestKinds::Nothing => return None,
             RequestKinds::NodeProtocol => return self.check_node_protocol(statement),
@@ -135,7 +135,7 @@ fn refuse_server(statement: &Statement, server: NodeName) -> Diagnostic {
 
 /// Returns the error for a command that needs more than the `offered` requests.
 fn refuse_command(statement: &Statement, offered: RequestKinds) -> Diagnostic {
-    let help = match statement.action.needs().requests {
+    let help = match statement.action.facts().needs.requests {
         RequestKinds::Any => "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`",
         RequestKinds::KeyValue => {
             "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` \

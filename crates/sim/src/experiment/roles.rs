@@ -18,6 +18,9 @@ use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::state::Experiment;
 
+/// Says whether a role may stand for a server.
+pub type Eligible = fn(&SimulatedCluster, NodeName) -> bool;
+
 /// The nodes that each role of a command stands for.
 #[derive(Debug, Default)]
 pub struct ResolvedRoles(BTreeMap<Role, Vec<NodeName>>);
@@ -44,7 +47,7 @@ impl ResolvedRoles {
 pub fn resolve_roles(
     experiment: &mut Experiment,
     statement: &Statement,
-    eligible: impl Fn(&SimulatedCluster, NodeName) -> bool,
+    eligible: Eligible,
 ) -> Result<ResolvedRoles, RunError> {
     let roles: BTreeSet<_> = statement.roles.iter().copied().collect();
     let mut resolved = ResolvedRoles::default();
@@ -75,7 +78,7 @@ pub fn resolve_targets(
     experiment: &mut Experiment,
     statement: &Statement,
     targets: &[Target],
-    eligible: impl Fn(&SimulatedCluster, NodeName) -> bool,
+    eligible: Eligible,
 ) -> Result<Vec<NodeName>, RunError> {
     let roles = resolve_roles(experiment, statement, eligible)?;
     let mut nodes = Vec::new();

@@ -200,8 +200,12 @@ fn run_configured<R: Observer + 'static>(
     for observer in observers {
         runner.add_observer(observer);
     }
+    run_to_end(runner, script, on_finding, &err)
+}
+
+fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
     runner.prepare(&script.statements);
-    let result = runner.run_all(script, on_finding, &err).and_then(|()| runner.end());
+    let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let outcome = runner.outcome(result);
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
@@ -329,7 +333,7 @@ impl Runner {
             return Ok(());
         }
         // In a fault period, a search puts its own commands between the script's.
-        if !statement.action.may_precede_expected_exit() && !self.experiment.fault_periods.is_open {
+        if !statement.action.facts().may_precede_expected_exit && !self.experiment.fault_periods.is_open {
             report_held_exits(&mut self.experiment)?;
         }
         // `cluster` may still choose the seed, so it records the beginning itself.
@@ -418,7 +422,7 @@ impl Runner {
     /// Only included protocols start early. User programs start when they join, because they may build
     /// themselves at their start, or share a resource.
     fn start_together(&mut self, statements: &[Statement]) -> usize {
-        let joining = statements.iter().map_while(|statement| statement.action.joins()).take(JOINS_TOGETHER);
+        let joining = statements.iter().map_while(|statement| statement.action.facts().joins).take(JOINS_TOGETHER);
         let joining: Vec<_> = joining.collect();
         let Experiment { cluster, settings, .. } = &mut self.experiment;
         let known = cluster.node_names();

@@ -132,12 +132,12 @@ impl FaultSet {
     }
 
     /// Removes the faults for exactly this message type that `which` selects; see [`FaultSet::deciding`].
-    pub fn remove_of_type(&mut self, selector: Option<&str>, which: impl Fn(&FaultRule) -> bool) -> Vec<ActiveFault> {
+    pub fn remove_of_type(&mut self, selector: Option<&str>, which: &dyn Fn(&FaultRule) -> bool) -> Vec<ActiveFault> {
         self.remove_from(selector, |stack| if which(&stack[0].rule) { std::mem::take(stack) } else { Vec::new() })
     }
 
     /// Removes the faults that `which` selects; see [`FaultSet::deciding`].
-    pub fn remove(&mut self, which: impl Fn(&FaultRule) -> bool) -> Vec<ActiveFault> {
+    pub fn remove(&mut self, which: &dyn Fn(&FaultRule) -> bool) -> Vec<ActiveFault> {
         let mut removed = Vec::new();
         for stacks in std::iter::once(&mut self.untyped).chain(self.typed.values_mut()) {
             removed.extend(stacks.extract_if(.., |stack| which(&stack[0].rule)).flatten());

@@ -92,8 +92,8 @@ impl Link {
         // A probability of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
             return self.clear_of_kind(kind, registry, |faults| match filter.kind.as_deref() {
-                None => faults.remove(|_| true),
-                named => faults.remove_of_type(named, |_| true),
+                None => faults.remove(&|_| true),
+                named => faults.remove_of_type(named, &|_| true),
             });
         }
         let is_for_whole_link = rule.is_for_whole_link();
@@ -106,7 +106,7 @@ impl Link {
         if filter.next.is_none() {
             let is_replaced =
                 |other: &FaultRule| (other.is_for_whole_link(), &other.filter) == (is_for_whole_link, filter);
-            self.clear_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), is_replaced));
+            self.clear_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), &is_replaced));
         }
         registry.note_change(id, rule.fault, ends, 1);
         self.faults.entry(kind).or_default().insert(id, ends, rule.clone(), draw_key);
@@ -114,8 +114,8 @@ impl Link {
     }
 
     /// Clears the faults that `which` selects by their kind, action or message type. Returns whether there were any.
-    pub fn clear(&mut self, registry: &mut FaultRegistry, which: impl Fn(&FaultRule) -> bool) -> bool {
-        let cleared = self.faults.values_mut().flat_map(|faults| faults.remove(&which)).collect();
+    pub fn clear(&mut self, registry: &mut FaultRegistry, which: &dyn Fn(&FaultRule) -> bool) -> bool {
+        let cleared = self.faults.values_mut().flat_map(|faults| faults.remove(which)).collect();
         self.note_cleared(cleared, registry)
     }
 

@@ -207,13 +207,13 @@ impl Switch {
     /// Clears the faults of one direction that `which` selects. Returns whether there were any.
     fn clear(&mut self, ends: LinkEnds, which: impl Fn(&FaultRule) -> bool) -> bool {
         self.has_changed = true;
-        self.links.get_mut(ends).is_some_and(|link| link.clear(&mut self.registry, which))
+        self.links.get_mut(ends).is_some_and(|link| link.clear(&mut self.registry, &which))
     }
 
     fn clear_everywhere(&mut self, which: impl Fn(LinkEnds, &FaultRule) -> bool) {
         self.has_changed = true;
         for (ends, link) in self.links.iter_mut() {
-            link.clear(&mut self.registry, |rule| which(ends, rule));
+            link.clear(&mut self.registry, &|rule| which(ends, rule));
         }
     }
 }

@@ -321,7 +321,7 @@ impl SimulatedCluster {
         for (index, effect) in effects.drain(..).enumerate() {
             let message = next_message;
             next_message += u64::from(effect.is_message());
-            let line = || Quoted::new(nth_line(lines, first_line + index));
+            let line = &|| Quoted::new(nth_line(lines, first_line + index));
             if index >= end {
                 self.node(name).disk.cut_off(DelayedEffect::Effect(effect, message));
             } else if due.get(index).is_some_and(Option::is_some) {
@@ -384,7 +384,7 @@ impl SimulatedCluster {
                 self.show_sync(name);
             }
             DelayedEffect::Effect(effect, message) => {
-                let line = || Quoted::new(b"(an input that was delayed by the slow disk)");
+                let line = &|| Quoted::new(b"(an input that was delayed by the slow disk)");
                 self.apply_effect(name, message, effect, line)?;
             }
         }
@@ -398,7 +398,7 @@ impl SimulatedCluster {
         name: NodeName,
         message: u64,
         effect: NodeOutput,
-        line: impl FnOnce() -> Quoted,
+        line: &dyn Fn() -> Quoted,
     ) -> Result<(), RunError> {
         match effect {
             // Messages to members that were never started are allowed, and lost. So are packets to any address. Any
@@ -448,7 +448,7 @@ impl SimulatedCluster {
     }
 
     /// Returns the error for an output that contradicts the files of the node.
-    fn disk_output_failure(&self, name: NodeName, error: DiskError, line: impl FnOnce() -> Quoted) -> RunError {
+    fn disk_output_failure(&self, name: NodeName, error: DiskError, line: &dyn Fn() -> Quoted) -> RunError {
         match error {
             DiskError::FalseReport(reason) => self.node_failure(name, LineProblem::FalseFileReport(reason).of(line())),
             DiskError::System(error) => error.into(),

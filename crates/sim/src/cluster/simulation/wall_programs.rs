@@ -44,7 +44,7 @@ impl SimulatedCluster {
                         let message = MessageName { number, from: name, to: *to, kind: payload.kind() };
                         self.record_outside(message, payload, MessageEnd::Departure, None)?;
                     }
-                    let line = || Quoted::new(b"(a message from a program that runs in real time)");
+                    let line = &|| Quoted::new(b"(a message from a program that runs in real time)");
                     self.apply_effect(name, number, message, line)?;
                 }
                 self.assert_invariants();

@@ -7,7 +7,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, ConsoleRequest, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, Statement};
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -61,16 +61,16 @@ impl Command for JoinClient {
         settings.clients.insert(self.client);
     }
 
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds { server: Some(self.server), ..NodeNeeds::NONE }
-    }
-
-    fn joins(&self) -> Option<NodeName> {
-        Some(self.client)
-    }
-
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Attach(self.server))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds { server: Some(self.server), ..NodeNeeds::NONE },
+            joins: Some(self.client),
+            ..CommandFacts::default()
+        }
     }
 }
 

@@ -1,18 +1,16 @@
 //! `cluster`: starts a whole cluster at once.
 
-use std::any::Any;
 use std::sync::Arc;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
-use splitbrain_protocols::Protocol;
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed, arguments,
 };
 
 use crate::cluster::RunError;
 use crate::experiment::beginnings::await_startup;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, LeaderUse, Statement};
 use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::execution::await_consoles;
 use crate::experiment::state::{Experiment, Settings};
@@ -59,8 +57,7 @@ impl Choices for PreVoteModeChoice {
 /// # Panics
 /// If the statement is another command.
 pub fn clear_seed(statement: &mut Statement) {
-    let action: &dyn Any = &*statement.action;
-    let cluster = action.downcast_ref::<Cluster>().expect("only `cluster` has the option `seed`").clone();
+    let cluster = statement.action.downcast::<Cluster>().expect("only `cluster` has the option `seed`").clone();
     statement.action = Arc::new(Cluster { seed: None, ..cluster });
     statement.set_option("seed", None);
 }
@@ -88,7 +85,7 @@ impl Command for Cluster {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.set_protocols(self.protocols());
+        experiment.set_protocols(self.facts().protocols);
         if let Some(seed) = self.seed {
             experiment.set_seed(seed);
         }
@@ -121,22 +118,18 @@ impl Command for Cluster {
         Ok(())
     }
 
-    fn seed(&self) -> Option<u64> {
-        self.seed
-    }
-
     fn prepare(&self, settings: &mut Settings) {
         settings.members.extend((1..=self.servers).map(NodeName::server));
         settings.clients.extend((1..=self.clients.unwrap_or(0)).map(NodeName::client));
     }
 
-    fn protocols(&self) -> &[&'static Protocol] {
-        self.protocols.as_deref().unwrap_or_default()
-    }
-
-    fn error_without_leader(&self, protocol: &str) -> Option<String> {
-        let chooses = self.reads.is_some() || self.prevote.is_some();
-        chooses.then(|| format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"))
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            seed: self.seed,
+            protocols: self.protocols.as_deref().unwrap_or_default(),
+            leader_use: (self.reads.is_some() || self.prevote.is_some()).then_some(LeaderUse::ClusterOptions),
+            ..CommandFacts::default()
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::operations::{
     await_answer, await_next, operation_command, report_answer, submit, warn_of_error,
 };
-use crate::experiment::commands::programs::{await_end, report_commands, report_failure};
+use crate::experiment::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::experiment::execution::{execute, run_triggered_commands, settle};
 use crate::experiment::state::{BufferedOutput, Experiment, NamedOperation, StartedCommands};
 
@@ -38,7 +38,8 @@ impl Command for Async {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        if let Some(started) = statement.nested().action.start_at_nodes(experiment, statement.nested())? {
+        if let Some(exec) = statement.nested().action.downcast::<Exec>() {
+            let started = exec.start(experiment, statement.nested())?;
             experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));
             return Ok(());
         }

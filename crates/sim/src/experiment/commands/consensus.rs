@@ -8,7 +8,7 @@ use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
+use crate::experiment::command::{Command, CommandFacts, ConsoleRequest, LeaderUse, ShownState, Statement};
 use crate::experiment::commands::servers::inspect_or_refuse;
 use crate::experiment::printing::{print_each, print_lines};
 use crate::experiment::roles::resolve_targets;
@@ -64,12 +64,12 @@ impl Command for Nominate {
         Ok(())
     }
 
-    fn error_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`nominate` does not apply to {protocol}, which has no leader"))
-    }
-
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Nominate(&self.servers))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..CommandFacts::default() }
     }
 }
 
@@ -96,8 +96,8 @@ impl Command for PrintLeader {
         experiment.print(&leader)
     }
 
-    fn error_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`printLeader` does not apply to {protocol}, which has no leader"))
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..CommandFacts::default() }
     }
 }
 
@@ -148,12 +148,12 @@ impl Command for PrintRole {
         })
     }
 
-    fn error_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`printRole` does not apply to {protocol}, which has no leader"))
-    }
-
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Role))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..CommandFacts::default() }
     }
 }
 

@@ -9,7 +9,7 @@ use splitbrain_script::{ClaimSense, CommandInfo, Nodes, Text, WantedOutput, argu
 
 use crate::cluster::{ConsoleOutput, OutputView, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, describe_death};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, handle_node_exits, settle};
 use crate::experiment::inspection::quoted;
 use crate::experiment::roles::resolve_targets;
@@ -58,12 +58,8 @@ impl Command for TypeLine {
         handle_node_exits(experiment)
     }
 
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NETWORK
-    }
-
-    fn may_precede_expected_exit(&self) -> bool {
-        true
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, may_precede_expected_exit: true, ..CommandFacts::default() }
     }
 }
 

@@ -11,7 +11,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{CrashAtCall, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, ScriptedFault, Statement};
+use crate::experiment::command::{Command, CommandFacts, ScriptedFault, Statement};
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
@@ -138,10 +138,6 @@ impl Command for Crash {
         }
     }
 
-    fn needs_own_line(&self) -> Option<&'static str> {
-        matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call")
-    }
-
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
         if !is_at_call || matches!(self.servers[..], [Target::Node(_)]) {
@@ -154,8 +150,12 @@ impl Command for Crash {
         )
     }
 
-    fn fault(&self) -> Option<ScriptedFault> {
-        self.point.is_none().then_some(ScriptedFault::CrashNow)
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs_own_line: matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call"),
+            fault: self.point.is_none().then_some(ScriptedFault::CrashNow),
+            ..CommandFacts::default()
+        }
     }
 }
 

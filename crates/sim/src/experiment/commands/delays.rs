@@ -116,7 +116,7 @@ impl Command for SetRate {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let id = experiment.fault_id(statement);
         let rule = FaultRule { fault: LinkFault::Rate(self.rate), filter: MessageFilter::everything() };
-        change_links(experiment, statement, &self.links, UnchangedLink::WithoutRate, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::WithoutRate, &|cluster, links| {
             cluster.set_link_fault(links, id, &rule)
         })
     }

@@ -9,8 +9,8 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, ScriptedFault, Statement};
-use crate::experiment::roles::resolve_targets;
+use crate::experiment::command::{Command, CommandFacts, ScriptedFault, Statement};
+use crate::experiment::roles::{Eligible, resolve_targets};
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -89,8 +89,9 @@ impl Command for Disk {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault = self.fault;
-        let may = |cluster: &SimulatedCluster, server| fault != DiskFault::Wipe || !cluster.runs_program(server);
-        for server in resolve_targets(experiment, statement, &self.servers, may)? {
+        let eligible: Eligible =
+            if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
+        for server in resolve_targets(experiment, statement, &self.servers, eligible)? {
             if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
                 experiment.refuse(&RunWarning::StillAlive(server))?;
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
@@ -135,11 +136,12 @@ impl Command for Disk {
         )
     }
 
-    fn fault(&self) -> Option<ScriptedFault> {
-        match (&self.servers[..], self.fault) {
+    fn facts(&self) -> CommandFacts<'_> {
+        let fault = match (&self.servers[..], self.fault) {
             ([Target::Node(server)], DiskFault::Torn) => Some(ScriptedFault::TornDisk(server.name)),
             _ => None,
-        }
+        };
+        CommandFacts { fault, ..CommandFacts::default() }
     }
 }
 

@@ -17,7 +17,7 @@ use splitbrain_script::{
 
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement};
 use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, check_output};
 use crate::experiment::commands::operations::{
     await_answer, await_answer_until, misquoted_word, submit, value_in_words,
@@ -26,7 +26,7 @@ use crate::experiment::commands::programs::{SHORTEN_OUTPUT, detect_leader, run_a
 use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
-use crate::experiment::roles::{resolve_roles, resolve_targets};
+use crate::experiment::roles::{Eligible, resolve_roles, resolve_targets};
 use crate::experiment::state::{CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment};
 
 arguments! {
@@ -39,20 +39,6 @@ arguments! {
 }
 
 impl Command for Expect {
-    fn needs(&self) -> NodeNeeds {
-        match self.that.claim {
-            Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => {
-                NodeNeeds::NODE_PROTOCOL
-            }
-            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => NodeNeeds::NONE,
-            Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
-        }
-    }
-
-    fn may_precede_expected_exit(&self) -> bool {
-        true
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "expect",
@@ -97,9 +83,20 @@ impl Command for Expect {
         misspelt(words, place)
     }
 
-    fn error_without_leader(&self, protocol: &str) -> Option<String> {
-        let is_about_leaders = self.that.claim.is_about_leaders();
-        is_about_leaders.then(|| format!("cannot use `expect leader` with {protocol}"))
+    fn facts(&self) -> CommandFacts<'_> {
+        let needs = match self.that.claim {
+            Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => {
+                NodeNeeds::NODE_PROTOCOL
+            }
+            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => NodeNeeds::NONE,
+            Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
+        };
+        CommandFacts {
+            needs,
+            may_precede_expected_exit: true,
+            leader_use: self.that.claim.is_about_leaders().then_some(LeaderUse::Expectation),
+            ..CommandFacts::default()
+        }
     }
 }
 
@@ -185,7 +182,7 @@ pub fn expect(
         }
         Claim::Output(nodes, output) => {
             // A dead server prints nothing more, but what it has printed still counts against it.
-            let is_eligible = |cluster: &SimulatedCluster, node| !wanted || cluster.runs_program(node);
+            let is_eligible: Eligible = if wanted { SimulatedCluster::runs_program } else { |_, _| true };
             let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
             check_output(experiment, &nodes, output, *sense, deadline)?
         }

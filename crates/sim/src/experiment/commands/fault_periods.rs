@@ -7,7 +7,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, Phase, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, FaultMark, Statement};
+use crate::experiment::command::{Command, CommandFacts, FaultMark, Statement};
 use crate::experiment::execution::wait;
 use crate::experiment::state::Experiment;
 
@@ -57,12 +57,8 @@ impl Command for MarkFaults {
         Ok(())
     }
 
-    fn fault_mark(&self) -> Option<FaultMark> {
-        Some(self.period)
-    }
-
-    fn needs_own_line(&self) -> Option<&'static str> {
-        Some("nemesis")
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { fault_mark: Some(self.period), needs_own_line: Some("nemesis"), ..CommandFacts::default() }
     }
 }
 
@@ -71,7 +67,7 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
     let (mut errors, mut open, mut takes_time) = (Vec::new(), None, false);
     for statement in statements {
         let error = |text: &str| Diagnostic::new(text, statement.place);
-        match (statement.action.fault_mark(), open) {
+        match (statement.action.facts().fault_mark, open) {
             (None, _) => takes_time |= matches!(statement.command.phase, Phase::Operation | Phase::TakesTime),
             (Some(FaultMark::For(_)), None) => {}
             (Some(FaultMark::Begin), None) => (open, takes_time) = (Some(statement.place), false),

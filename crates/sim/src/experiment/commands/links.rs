@@ -15,6 +15,8 @@ use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::Experiment;
 use crate::network::{LinkEnds, both_ways};
 
+type LinkChange<'c> = dyn Fn(&mut SimulatedCluster, &[LinkEnds]) -> Result<usize, RunError> + 'c;
+
 /// Changes each direction of the `links` that a command names. `change` returns how many directions it has changed. If
 /// it has changed none, warns that the links were already in the state `unchanged`, or that there are none.
 pub(super) fn change_links(
@@ -22,7 +24,7 @@ pub(super) fn change_links(
     statement: &Statement,
     links: &LinkSelector,
     unchanged: UnchangedLink,
-    change: impl FnOnce(&mut SimulatedCluster, &[LinkEnds]) -> Result<usize, RunError>,
+    change: &LinkChange<'_>,
 ) -> Result<(), RunError> {
     let roles = resolve_roles(experiment, statement, |_, _| true)?;
     if let Some(console) = &statement.console {
@@ -79,7 +81,7 @@ impl Command for Cut {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
-        change_links(experiment, statement, &self.links, UnchangedLink::Cut, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::Cut, &|cluster, links| {
             cluster.cut(links, fault_id)
         })
     }
@@ -116,7 +118,7 @@ impl Command for Mend {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        change_links(experiment, statement, &self.links, UnchangedLink::NotCut, |cluster, links| {
+        change_links(experiment, statement, &self.links, UnchangedLink::NotCut, &|cluster, links| {
             Ok(links.iter().filter(|ends| cluster.switch().mend(**ends)).count())
         })
     }

@@ -5,7 +5,7 @@ use splitbrain_core::wording::UnchangedLink;
 use splitbrain_script::{AllMessages, CommandInfo, Duration, LinkEnd, MessageSelector, Percent, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, ScriptedFault, Statement};
+use crate::experiment::command::{Command, CommandFacts, ScriptedFault, Statement};
 use crate::experiment::commands::links::change_links;
 use crate::experiment::state::Experiment;
 
@@ -21,7 +21,7 @@ pub(super) fn set_fault(
     let MessageSelector { next, kind, links } = messages;
     let filter = MessageFilter { kind: kind.clone(), next: *next };
     let (id, rule) = (experiment.fault_id(statement), FaultRule { fault, filter });
-    change_links(experiment, statement, links, unchanged, |cluster, links| cluster.set_link_fault(links, id, &rule))
+    change_links(experiment, statement, links, unchanged, &|cluster, links| cluster.set_link_fault(links, id, &rule))
 }
 
 /// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the warning, and is frozen.
@@ -118,7 +118,7 @@ impl Command for Release {
             Some(_) => UnchangedLink::NotHeldByType,
             None => UnchangedLink::NotHeld,
         };
-        change_links(experiment, statement, links, unchanged, |cluster, links| {
+        change_links(experiment, statement, links, unchanged, &|cluster, links| {
             let release = |&ends| cluster.release(ends, kind.as_deref()).map(usize::from);
             links.iter().map(release).sum()
         })
@@ -204,9 +204,10 @@ impl Command for Duplicate {
         set_random_fault(experiment, statement, &self.messages, "duplicates", fault)
     }
 
-    fn fault(&self) -> Option<ScriptedFault> {
-        let MessageSelector { next: None, kind: None, links } = &self.messages else { return None };
-        (links.from == LinkEnd::All).then_some(ScriptedFault::DuplicateEverything)
+    fn facts(&self) -> CommandFacts<'_> {
+        let MessageSelector { next, kind, links } = &self.messages;
+        let is_for_all = next.is_none() && kind.is_none() && links.from == LinkEnd::All;
+        CommandFacts { fault: is_for_all.then_some(ScriptedFault::DuplicateEverything), ..CommandFacts::default() }
     }
 }
 

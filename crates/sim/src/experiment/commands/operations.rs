@@ -9,7 +9,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, collect_answers, with_nodes_ahead};
 use crate::experiment::inspection::quoted;
 use crate::experiment::state::{Experiment, OperationCommand, OperationTicket};
@@ -52,6 +52,10 @@ impl Command for Put {
     fn operation(&self) -> Option<(NodeName, Operation)> {
         Some((self.client, Operation::Put { key: self.key.clone(), value: self.value.clone() }))
     }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
 }
 
 arguments! {
@@ -91,6 +95,10 @@ impl Command for Get {
     fn operation(&self) -> Option<(NodeName, Operation)> {
         Some((self.client, Operation::Get { key: self.key.clone() }))
     }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
 }
 
 arguments! {
@@ -129,6 +137,10 @@ impl Command for CompareAndSwap {
     fn operation(&self) -> Option<(NodeName, Operation)> {
         let Self { client, key, from, to } = self;
         Some((*client, Operation::Cas { key: key.clone(), from: from.clone(), to: to.clone() }))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
 }
 

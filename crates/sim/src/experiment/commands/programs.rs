@@ -11,7 +11,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::advance;
 use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
@@ -28,10 +28,6 @@ arguments! {
 }
 
 impl Command for Exec {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NETWORK
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "exec",
@@ -56,22 +52,18 @@ impl Command for Exec {
         report_commands(experiment, &started)
     }
 
-    fn start_at_nodes(
-        &self,
-        experiment: &mut Experiment,
-        statement: &Statement,
-    ) -> Result<Option<StartedCommands>, RunError> {
-        self.start(experiment, statement).map(Some)
-    }
-
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         misspelt(&self.command, place)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
     }
 }
 
 impl Exec {
     /// Starts the command at all nodes, at one instant.
-    fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
+    pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         let limit = self.time.unwrap_or(limits::COMMAND);
         let order = CommandOrder { words: &self.command, errors: ErrorStream::Joined, limit };
         let mut tickets = Vec::new();
@@ -200,12 +192,8 @@ impl Command for FindLeader {
         misspelt(&self.command, place)
     }
 
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NETWORK
-    }
-
-    fn tells_leader(&self) -> bool {
-        true
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, tells_leader: true, ..CommandFacts::default() }
     }
 }
 

@@ -5,7 +5,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{BothWays, CommandInfo, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 
@@ -15,10 +15,6 @@ arguments! {
 }
 
 impl Command for ResetConnections {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NETWORK
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "reset",
@@ -50,5 +46,9 @@ impl Command for ResetConnections {
         };
         let without_network = links.iter().map(|(from, _)| *from).find(lacks_network);
         experiment.refuse(&without_network.map_or(RunWarning::NothingToReset, RunWarning::ExecWithoutNetwork))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
     }
 }

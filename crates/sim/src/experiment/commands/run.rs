@@ -1,6 +1,5 @@
 //! `run`: its options, where each of them applies, and the [`NodeSpec`] that they make.
 
-use std::any::Any;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -277,8 +276,7 @@ impl Command for RunProgram {
 /// # Panics
 /// If the statement is another command.
 pub fn set_threads(statement: &mut Statement, mode: ThreadMode) {
-    let action: &dyn Any = &*statement.action;
-    let run = action.downcast_ref::<RunProgram>().expect("only `run` has the option `threads`").clone();
+    let run = statement.action.downcast::<RunProgram>().expect("only `run` has the option `threads`").clone();
     statement.action = Arc::new(RunProgram { threads: Some(mode), ..run });
     statement.set_option("threads", Some(mode.word()));
 }

@@ -12,7 +12,7 @@ use splitbrain_script::{
 
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::beginnings::await_readiness;
-use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
+use crate::experiment::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::inspection::{Inspected, inspect};
@@ -66,8 +66,8 @@ impl Command for JoinServer {
         settings.members.insert(self.id);
     }
 
-    fn joins(&self) -> Option<NodeName> {
-        Some(self.id)
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { joins: Some(self.id), ..CommandFacts::default() }
     }
 }
 

@@ -4,7 +4,7 @@ use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script::{Choice, Choices, CommandInfo, List, Phase, Seed, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, Statement};
 use crate::experiment::state::Experiment;
 
 arguments! {
@@ -45,8 +45,8 @@ impl Command for ChooseProtocols {
         Ok(())
     }
 
-    fn protocols(&self) -> &[&'static Protocol] {
-        &self.name
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { protocols: &self.name, ..CommandFacts::default() }
     }
 }
 
@@ -75,8 +75,8 @@ impl Command for SetSeed {
         Ok(())
     }
 
-    fn seed(&self) -> Option<u64> {
-        Some(self.number)
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { seed: Some(self.number), ..CommandFacts::default() }
     }
 }
 

@@ -25,7 +25,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Programs, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, Statement};
 use crate::experiment::inspection::{
     Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries,
 };
@@ -70,14 +70,6 @@ impl Command for Snapshot {
         }
     }
 
-    fn may_lack_evidence(&self) -> bool {
-        true
-    }
-
-    fn snapshot_name(&self) -> Option<&str> {
-        Some(&self.name)
-    }
-
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let mut servers = match &self.servers {
             Some(named) => resolve_targets(experiment, statement, named, |_, _| true)?,
@@ -108,6 +100,10 @@ impl Command for Snapshot {
         }
         // Golden files are compared only after the run: what a run does must not depend on files beside it.
         experiment.output(CommandOutput::Snapshot { line: statement.place.line, name: self.name.clone(), text })
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { may_lack_evidence: true, snapshot_name: Some(&self.name), ..CommandFacts::default() }
     }
 }
 

@@ -18,7 +18,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, run_triggered_commands, settle, wait};
 use crate::experiment::state::Experiment;
 
@@ -28,10 +28,6 @@ arguments! {
 }
 
 impl Command for Stabilize {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NODE_PROTOCOL
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "stabilize",
@@ -51,6 +47,10 @@ impl Command for Stabilize {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         stabilize(experiment)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
 }
 

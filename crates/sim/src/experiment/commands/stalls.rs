@@ -10,7 +10,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, Statement};
 use crate::experiment::state::{Experiment, Settings};
 
 /// The values of the option `threads`.
@@ -57,6 +57,18 @@ arguments! {
 }
 
 impl StallThread {
+    fn stall_command(&self) -> Option<StallCommand> {
+        Some(StallCommand {
+            node: self.node()?,
+            after: Time(self.start.unwrap_or_default().0),
+            place: self.canonical_place(),
+            hit: self.n.unwrap_or(1),
+            duration: self.time,
+            incarnation: self.restarts,
+            code: self.hash,
+        })
+    }
+
     /// The node has not joined yet, so the parser cannot look it up, and a bare number would be ambiguous.
     fn node(&self) -> Option<NodeName> {
         if self.node.starts_with(['s', 'c', 'n']) { self.node.parse().ok() } else { None }
@@ -106,22 +118,6 @@ impl Command for StallThread {
         }
     }
 
-    fn stall_command(&self) -> Option<StallCommand> {
-        Some(StallCommand {
-            node: self.node()?,
-            after: Time(self.start.unwrap_or_default().0),
-            place: self.canonical_place(),
-            hit: self.n.unwrap_or(1),
-            duration: self.time,
-            incarnation: self.restarts,
-            code: self.hash,
-        })
-    }
-
-    fn needs_own_line(&self) -> Option<&'static str> {
-        Some("stall")
-    }
-
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let error = |text: String, help: &str| Some(Diagnostic::new(text, place).label("in this command").help(help));
         if self.node().is_none() {
@@ -136,6 +132,10 @@ impl Command for StallThread {
         let unknown = self.place.strip_prefix(SYSCALL_PREFIX).filter(|name| !STALLED_SYSCALLS.contains(name))?;
         let help = format!("use one of {}; each includes its variants", STALLED_SYSCALLS.join(", "));
         error(format!("no thread can be held at the syscall `{unknown}`"), &help)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs_own_line: Some("stall"), ..CommandFacts::default() }
     }
 }
 
@@ -158,7 +158,7 @@ pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
             }
             (has_plan, has_client_hosts) = (spec.options.threads.is_some(), spec.network.is_some());
         }
-        let Some(command) = statement.action.stall_command() else { continue };
+        let Some(command) = statement.action.downcast().and_then(StallThread::stall_command) else { continue };
         let (node, is_new) = (command.node, commands.insert(command));
         if !has_plan {
             return error("`stall` requires the option `threads` of `run`".to_owned(), statement.place);

@@ -6,7 +6,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Programs, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
@@ -38,10 +38,6 @@ impl Choices for EndingSignal {
 }
 
 impl Command for Stop {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NETWORK
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "stop",
@@ -87,6 +83,10 @@ impl Command for Stop {
             while advance(experiment, until)? {}
         }
         handle_node_exits(experiment)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
     }
 }
 

@@ -1,12 +1,11 @@
 //! `wait`, which lets virtual time pass, `clock`, which changes the clock of a node, and `date`.
 
-use splitbrain_core::base::Span;
 use splitbrain_core::fault::ClockFault;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{CalendarDate, Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, Statement};
 use crate::experiment::execution::wait;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
@@ -101,10 +100,6 @@ arguments! {
 }
 
 impl Command for Wait {
-    fn may_precede_expected_exit(&self) -> bool {
-        true
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "wait",
@@ -121,7 +116,7 @@ impl Command for Wait {
         wait(experiment, self.time)
     }
 
-    fn waits_for(&self) -> Option<Span> {
-        Some(self.time)
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { may_precede_expected_exit: true, waits_for: Some(self.time), ..CommandFacts::default() }
     }
 }

@@ -19,7 +19,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::cluster::{RunError, ServerProgram};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::state::{Evidence, Experiment, FailureReport, Settings};
 
 pub use recovery::has_late_messages;
@@ -195,14 +195,6 @@ impl Choices for WantedChecks {
 }
 
 impl Command for Verify {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds::NODE_PROTOCOL
-    }
-
-    fn may_lack_evidence(&self) -> bool {
-        true
-    }
-
     fn info() -> CommandInfo {
         let all = (ALL, "checks every property that the protocol guarantees, except `available`, in the order above");
         CommandInfo {
@@ -259,6 +251,10 @@ impl Command for Verify {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_evidence = true;
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, may_lack_evidence: true, ..CommandFacts::default() }
     }
 }
 

@@ -17,7 +17,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::command::{Command, NodeNeeds, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
@@ -104,21 +104,6 @@ impl Choices for ConsistencyModelChoice {
 }
 
 impl Command for BeginWorkload {
-    fn workload_time(&self) -> Option<Span> {
-        Some(self.time.unwrap_or(TIME))
-    }
-
-    fn may_lack_evidence(&self) -> bool {
-        true
-    }
-
-    fn needs(&self) -> NodeNeeds {
-        let client_adapters = self.at == Some(AdapterPlace::Clients);
-        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !client_adapters;
-        let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
-        NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters }
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "workload",
@@ -152,7 +137,7 @@ impl Command for BeginWorkload {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
-        let NodeNeeds { requests, client_adapters: at_clients, .. } = self.needs();
+        let NodeNeeds { requests, client_adapters: at_clients, .. } = self.facts().needs;
         let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
         let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
         // If only client nodes have an adapter, it is meant for all servers.
@@ -222,6 +207,18 @@ impl Command for BeginWorkload {
         run.request_kinds = request_kinds;
         experiment.workloads.running = Some(run);
         Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        let client_adapters = self.at == Some(AdapterPlace::Clients);
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !client_adapters;
+        let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
+        CommandFacts {
+            workload_time: Some(self.time.unwrap_or(TIME)),
+            may_lack_evidence: true,
+            needs: NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters },
+            ..CommandFacts::default()
+        }
     }
 }
 
@@ -741,10 +738,6 @@ arguments! {
 }
 
 impl Command for CallServer {
-    fn needs(&self) -> NodeNeeds {
-        NodeNeeds { requests: RequestKinds::KeyValue, server: Some(self.server), ..NodeNeeds::NONE }
-    }
-
     fn info() -> CommandInfo {
         CommandInfo {
             name: "call",
@@ -778,6 +771,13 @@ impl Command for CallServer {
                 experiment.note_failure();
                 experiment.print("ERR_TIMEOUT")
             }
+        }
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds { requests: RequestKinds::KeyValue, server: Some(self.server), ..NodeNeeds::NONE },
+            ..CommandFacts::default()
         }
     }
 }

@@ -13,17 +13,17 @@ const PERCENTILES: [(&str, u64); 4] = [("p50", 50), ("p90", 90), ("p99", 99), ("
 /// Returns the comparison as a table.
 pub(super) fn render(results: &[ProtocolResult]) -> String {
     let mut table = Table { results, rows: Vec::new() };
-    table.add("protocol", |result| Some(result.protocol.name.to_owned()));
-    table.add("verdict", |result| Some(result.verdict.name().to_owned()));
-    table.add("operations answered", |result| Some(result.figures.answered.to_string()));
-    table.add("operations unknown", |result| Some(result.figures.unknown.to_string()));
+    table.add("protocol", &|result| Some(result.protocol.name.to_owned()));
+    table.add("verdict", &|result| Some(result.verdict.name().to_owned()));
+    table.add("operations answered", &|result| Some(result.figures.answered.to_string()));
+    table.add("operations unknown", &|result| Some(result.figures.unknown.to_string()));
     if results.iter().any(|result| result.figures.without_server > 0) {
-        table.add("operations without a server", |result| Some(result.figures.without_server.to_string()));
+        table.add("operations without a server", &|result| Some(result.figures.without_server.to_string()));
     }
-    table.add("time without a leader", |result| {
+    table.add("time without a leader", &|result| {
         result.has_leaders().then(|| seconds(result.figures.time_without_leader))
     });
-    table.add("leader changes", |result| result.has_leaders().then(|| result.figures.leader_changes.to_string()));
+    table.add("leader changes", &|result| result.has_leaders().then(|| result.figures.leader_changes.to_string()));
     table.add_latencies("latency", |figures| &figures.latencies);
     table.add_latencies("latency of gets", |figures| &figures.get_latencies);
     table.add_traffic("messages", |sent| sent.messages);
@@ -39,7 +39,7 @@ struct Table<'c> {
 
 impl Table<'_> {
     /// Adds a row, with `-` for protocols that have no such metric.
-    fn add(&mut self, name: &str, cell: impl Fn(&ProtocolResult) -> Option<String>) {
+    fn add(&mut self, name: &str, cell: &dyn Fn(&ProtocolResult) -> Option<String>) {
         let cells = self.results.iter().map(|result| cell(result).unwrap_or_else(|| "-".to_owned()));
         self.rows.push((name.to_owned(), cells.collect()));
     }
@@ -48,17 +48,17 @@ impl Table<'_> {
     fn add_latencies(&mut self, name: &str, of: fn(&Figures) -> &Latencies) {
         if self.results.iter().any(|result| !of(&result.figures).is_empty()) {
             for (word, percent) in PERCENTILES {
-                self.add(&format!("{name} {word}"), |result| of(&result.figures).percentile(percent).map(seconds));
+                self.add(&format!("{name} {word}"), &|result| of(&result.figures).percentile(percent).map(seconds));
             }
         }
     }
 
     /// Adds a row for the total, and one for each type of messages that was sent under any protocol.
     fn add_traffic(&mut self, name: &str, amount: fn(Traffic) -> u64) {
-        self.add(&format!("{name} total"), |result| Some(amount(result.figures.total_traffic()).to_string()));
+        self.add(&format!("{name} total"), &|result| Some(amount(result.figures.total_traffic()).to_string()));
         let kinds: BTreeSet<_> = self.results.iter().flat_map(|result| result.figures.traffic.keys()).collect();
         for kind in kinds {
-            self.add(&format!("{name} {kind}"), |result| {
+            self.add(&format!("{name} {kind}"), &|result| {
                 // A protocol that has this type and sent none of it shows 0, and any other protocol `-`.
                 let is_known = || result.protocol.all_message_types().any(|known| known == kind);
                 let sent = result.figures.traffic.get(kind).copied();
