@@ -34,6 +34,12 @@ impl TemporaryDirectory {
         Ok(Self(tempfile::TempDir::with_prefix(prefix)?.keep()))
     }
 
+    /// Takes over the directory at an absolute path.
+    #[must_use]
+    pub fn adopt(path: PathBuf) -> Self {
+        Self(path)
+    }
+
     /// Returns its absolute path.
     #[must_use]
     pub fn path(&self) -> &Path {

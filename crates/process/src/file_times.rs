@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_host::fixed_modes;
 
 /// The file, which exists from its first use until it is dropped.
+#[derive(Default)]
 pub struct FileTimesJournal {
     path: PathBuf,
     exists: Cell<bool>,

@@ -23,18 +23,14 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
-use splitbrain_sim::cluster::{Beginning, Interruption, OptionRequirement, Runtime, ServerProgram, fill_in};
+use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram, fill_in};
 
-use crate::cpus::unpin;
-use crate::fallbacks::HostFallbacks;
-use crate::file_times::FileTimesJournal;
+use crate::context::{LaunchContext, TimeMode};
 use crate::hash_seed::hash_seed;
+use crate::idle::IdleSlot;
 use crate::moved_files::NodeDirectories;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
-use crate::shims::ShimFiles;
-use crate::timekeeping::{ProgramTimekeeping, TimeMode};
-use crate::wall_clock_host::WallClockHost;
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
@@ -50,15 +46,8 @@ pub(super) struct Launcher {
     pub data: Option<PathBuf>,
     /// Saves the user's files in `data`. It must end with the run, so it is not owned here.
     pub directories: Weak<NodeDirectories>,
-    /// The program `master`.
-    pub executable: PathBuf,
-    pub shims: Rc<ShimFiles>,
-    pub file_times: Rc<FileTimesJournal>,
-    pub timekeeping: ProgramTimekeeping,
-    pub fallbacks: HostFallbacks,
+    pub context: LaunchContext,
     pub watchdog: Rc<Watchdog>,
-    pub interruption: Interruption,
-    pub planted_bug: Option<&'static str>,
     pub beginning: Beginning,
     /// The simulated disk that a supervisor gives the program, and the file for its undo log.
     pub disk: Option<(DiskSetup, PathBuf)>,
@@ -84,14 +73,15 @@ impl PrivateFolders<'_> {
         word.replace(&*self.nodes().to_string_lossy(), FOLDER_OF_NODES)
     }
 
-    /// Rewrites the host paths in a configuration.
+    /// Rewrites the host paths in a configuration. The patterns are exhaustive, so that new fields get noticed.
     fn rename_in(&self, config: &mut SupervisorConfig) {
         let mut paths = vec![&mut config.file_times];
-        paths.extend(config.disk.as_mut().map(|disk| &mut disk.log_file));
+        paths.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
         if let Some(network) = &mut config.network {
-            paths.extend([&mut network.hosts, &mut network.output_directory]);
-            paths.extend(network.project_directory.iter_mut().chain(&mut network.working_directory));
-            let commands = match &mut network.access {
+            let NetworkConfig { address: _, hosts, output_directory, project_directory, working_directory, access } =
+                network;
+            paths.extend([hosts, output_directory].into_iter().chain(project_directory).chain(working_directory));
+            let commands = match access {
                 Some(Access::Adapter(commands)) => commands.values_mut().collect(),
                 Some(Access::Commands(ClientCommands { read, write })) => vec![read, write],
                 Some(Access::Gateway(..)) | None => Vec::new(),
@@ -138,7 +128,8 @@ impl Launcher {
     /// Returns how the program keeps time, or `None` if that is not known. Built-in nodes accept lockstep.
     /// If an option needs the supervisor, no other runtime counts as known, so that a first start refuses it.
     pub fn known_runtime(&self) -> Option<Runtime> {
-        let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| self.timekeeping.get(command));
+        let runtimes = self.context.runtimes.borrow();
+        let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| runtimes.get(command).copied());
         known.filter(|runtime| *runtime == Runtime::Supervised || self.supervisor_option().is_none())
     }
 
@@ -149,11 +140,13 @@ impl Launcher {
 
     /// Notes how the program keeps time, for its next starts.
     pub fn note(&self, runtime: Runtime) {
-        if runtime == Runtime::Shim && self.timekeeping.mode != TimeMode::Shims {
-            self.fallbacks.note_shim();
+        if runtime == Runtime::Shim && self.context.time_mode != TimeMode::Shims {
+            let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
+                           time, without disk faults and assertions; see `master help manual virtual-time`";
+            self.context.fallbacks.borrow_mut().insert(message.to_owned());
         }
         if let Some(command) = self.user_program() {
-            self.timekeeping.note(command, runtime);
+            self.context.runtimes.borrow_mut().insert(command.to_vec(), runtime);
         }
     }
 
@@ -229,10 +222,12 @@ impl Launcher {
         if files.is_empty() {
             let reason = String::from_utf8_lossy(&reason[..length]);
             log::warn!(target: PROCESSES, "{} gets no private directories: {reason}", self.name);
-            match folders.needed_by {
-                Some(option) => return Err(unusable_option(option, &reason)),
-                None => self.fallbacks.note_shared_directories(&reason),
+            if let Some(option) = folders.needed_by {
+                return Err(unusable_option(option, &reason));
             }
+            self.context.fallbacks.borrow_mut().insert(format!(
+                "{reason}, so all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine"
+            ));
         }
         Ok(files.try_into().ok().map(|directories| (pipes, directories)))
     }
@@ -273,7 +268,7 @@ impl Launcher {
 
     /// Takes over the pipes of a process that was started when the log had `log_length` bytes.
     fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
-        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.interruption.clone());
+        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.context.interruption.clone());
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.log_length = log_length;
         Ok(pipes)
@@ -289,27 +284,26 @@ impl Launcher {
             seed,
             incarnation: incarnation.0.into(),
             // The supervisor ends a program that computes forever before the master does, because it can say where.
-            step_limit_ms: self.watchdog.limit().mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
-            file_times: RawPath::from(self.file_times.path()),
+            step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
+            file_times: RawPath::from(self.context.file_times.path()),
             options: spec.options_of(self.name),
             network,
             disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
         }
     }
 
-    /// Starts a program that runs in real time. The master's thread leaves its CPU, because such programs
-    /// work at the same time.
-    ///
-    /// # Errors
-    /// See [`Launcher::start`].
-    pub fn start_in_real_time(&self) -> Result<WallClockHost, SystemError> {
-        unpin();
-        Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
+    /// Returns the slot in which the process may wait for the next run.
+    pub fn idle_slot(&self) -> Option<IdleSlot> {
+        // A supervisor gets its options only when it starts.
+        if self.supervisor_option().is_some() {
+            return None;
+        }
+        Some(self.context.idle.as_ref()?.place(self.name, self.user_program()?, hash_seed(self.name, self.beginning)))
     }
 
     /// Returns the command of `master node` in this role, without the arguments of the role.
     fn command(&self, role: &str) -> Result<Command, SystemError> {
-        let mut command = node_command(&self.executable, std::process::id());
+        let mut command = node_command(&self.context.executable, std::process::id());
         fix_environment(&mut command);
         command.arg0(self.name.to_string()).arg(role);
         // Signals of a terminal go to its whole process group, and are meant for the master only.
@@ -329,7 +323,7 @@ impl Launcher {
         let mut command = self.guard_command()?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
         if runtime == Runtime::Shim {
-            command.envs(self.shims.environment()?);
+            command.envs(self.context.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
         command.args(self.confining_command()?);
@@ -347,7 +341,7 @@ impl Launcher {
     fn built_in_command(&self) -> Result<Command, SystemError> {
         let (role, protocol, bug) = match &self.program {
             ServerProgram::Protocol(protocol) if self.name.is_server() => {
-                ("server", Some(protocol.name), self.planted_bug)
+                ("server", Some(protocol.name), self.context.planted_bug)
             }
             program => ("client", program.protocol_of_clients(), None),
         };

@@ -2,16 +2,15 @@
 //! which are in splitbrain-sim, and what happens inside a node's process, which is in splitbrain-container and
 //! splitbrain-supervisor.
 //!
-//! [`Processes`] (`process.rs`) is the [`Spawner`](splitbrain_sim::cluster::Spawner). It returns one of four hosts:
+//! [`Processes`] (`process.rs`) is the [`Spawner`](splitbrain_sim::cluster::Spawner). It returns one of three hosts:
 //!
 //! | host | node |
 //! |---|---|
-//! | `process_host.rs` | a process that works in steps of virtual time |
+//! | `process_host.rs` | a process that works in steps of virtual time, with or without its own network |
 //! | `wall_clock_host.rs` | a Maelstrom program in real time |
-//! | `networked/stepped.rs` | a program with its own network, in virtual time |
 //! | `networked/device_host.rs` | a program with its own network, in real time |
 //!
-//! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `timekeeping.rs` remembers the
+//! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `context.rs` remembers the
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
@@ -24,8 +23,8 @@
 //!   its own copy of the working directory.
 
 mod activity;
+mod context;
 mod cpus;
-mod fallbacks;
 mod file_times;
 mod hash_seed;
 mod idle;
@@ -44,20 +43,18 @@ mod shims;
 mod signals;
 mod stalled;
 mod starting;
-mod timekeeping;
-mod undo_logs;
+mod timer_thread;
 mod user_files;
 mod wall_clock_host;
 mod wall_limit;
 mod watchdog;
 
+pub use context::TimeMode;
 pub use cpus::keep_to_processor;
 pub use launcher::{Confinement, fix_environment};
 pub use moved_files::SAVED_FILES;
 pub use pipes::last_lines;
-pub use process::Processes;
+pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use signals::listen_for_signals;
-pub use timekeeping::TimeMode;
-pub use undo_logs::UNDO_LOG_DIRECTORY;
 pub use wall_limit::WallLimit;

@@ -165,7 +165,7 @@ impl NodePipes {
         }
         ProtocolError::StepTimeout {
             line: Quoted::of_length(&self.given, self.given_length),
-            seconds: self.watchdog.limit().as_secs(),
+            seconds: self.watchdog.limit.as_secs(),
             last: None,
             activity: self.activity,
         }

@@ -3,7 +3,7 @@
 //! `launcher.rs` starts nodes that read and write lines, and `starting.rs` finds out how user programs run.
 //! Programs with a network of their own are started here.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -20,10 +20,11 @@ use splitbrain_container::{
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
@@ -31,40 +32,37 @@ use splitbrain_sim::cluster::{
     ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
+use crate::context::{LaunchContext, TimeMode};
 use crate::cpus::{on_all_cpus, pin_to_current_cpu, pin_to_nth_cpu, unpin};
-use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
-use crate::idle::IdleNodes;
 use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
 use crate::moved_files::NodeDirectories;
-use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
+use crate::networked::{HostsFile, NetworkedHost, StartedNode};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
 use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
 use crate::starting;
-use crate::timekeeping::{ProgramTimekeeping, TimeMode};
-use crate::undo_logs::UndoLogs;
 use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
+
+/// The directory, in that of a node, in which its supervisors keep the undo log of its disk between incarnations.
+pub const UNDO_LOG_DIRECTORY: &str = "unsynced";
 
 const LOCALHOST: &str = "network=localhost";
 
 /// Starts nodes as processes.
+#[derive(Default)]
 pub struct Processes {
-    executable: PathBuf,
+    context: LaunchContext,
     /// The directory in which each node has a directory of its name.
     nodes: PathBuf,
-    step_limit: Duration,
     /// `None` until the first node starts.
     watchdog: Option<Rc<Watchdog>>,
-    interruption: Interruption,
-    shims: Rc<ShimFiles>,
-    file_times: Rc<FileTimesJournal>,
-    undo_logs: UndoLogs,
-    timekeeping: ProgramTimekeeping,
+    /// The directories of undo logs. These have the host's inode numbers, so they must not stay in the run directory.
+    undo_logs: BTreeMap<NodeName, TemporaryDirectory>,
     /// The processes that [`Spawner::prepare`] has started, and how, until their nodes are spawned.
     prepared: BTreeMap<NodeName, (Runtime, NodePipes)>,
     /// The nodes with a network of their own that [`Spawner::prepare`] has started, until they are spawned.
@@ -78,17 +76,7 @@ pub struct Processes {
     renames_nodes: bool,
     /// Whether the kernel has refused to give a node in virtual time private directories.
     lacks_private_directories: bool,
-    fallbacks: HostFallbacks,
     hosts: HostsFile,
-    /// Why programs with a network cannot run in virtual time here, if somebody has asked: the inner `None` means that they
-    /// can.
-    supervisor_refusal: Rc<OnceCell<Option<String>>>,
-    /// The processes that earlier runs have left for the next one, if runs follow each other.
-    idle: Option<Rc<IdleNodes>>,
-    /// The name of the bug that built-in servers have.
-    planted_bug: Option<&'static str>,
-    /// The number of this thread, if several threads execute runs at the same time.
-    worker: Option<usize>,
     confinement: Option<Rc<dyn Confinement>>,
 }
 
@@ -104,48 +92,31 @@ impl Processes {
         interruption: Interruption,
     ) -> Self {
         pin_to_current_cpu();
-        Self::new(executable, nodes, step_limit, interruption)
+        let shims = Rc::new(ShimFiles::new(absolute(&nodes).join("shims")));
+        let file_times = Rc::new(FileTimesJournal::new(absolute(&nodes).join("file-times")));
+        Self::new(
+            LaunchContext { executable, step_limit, interruption, shims, file_times, ..Default::default() },
+            nodes,
+        )
     }
 
-    fn new(executable: PathBuf, nodes: PathBuf, step_limit: Duration, interruption: Interruption) -> Self {
-        let absolute = std::path::absolute(&nodes).unwrap_or_else(|_| nodes.clone());
-        Self {
-            executable,
-            nodes,
-            step_limit,
-            watchdog: None,
-            interruption,
-            shims: Rc::new(ShimFiles::new(absolute.join("shims"))),
-            file_times: Rc::new(FileTimesJournal::new(absolute.join("file-times"))),
-            undo_logs: UndoLogs::default(),
-            timekeeping: ProgramTimekeeping::default(),
-            prepared: BTreeMap::new(),
-            prepared_with_network: BTreeMap::new(),
-            directories: BTreeMap::new(),
-            plain_directories: BTreeMap::new(),
-            user_files: Rc::new(RefCell::new(UserFiles::new())),
-            renames_nodes: false,
-            lacks_private_directories: false,
-            fallbacks: HostFallbacks::default(),
-            hosts: HostsFile::new(absolute.join("hosts")),
-            supervisor_refusal: Rc::default(),
-            idle: None,
-            planted_bug: None,
-            worker: None,
-            confinement: None,
-        }
+    fn new(context: LaunchContext, nodes: PathBuf) -> Self {
+        let hosts = HostsFile { path: absolute(&nodes).join("hosts"), ..HostsFile::default() };
+        Self { context, nodes, hosts, ..Self::default() }
     }
 
     /// Lets later runs reuse the processes of programs that can start over.
     #[must_use]
-    pub fn with_idle_nodes(self) -> Self {
-        Self { idle: Some(Rc::default()), ..self }
+    pub fn with_idle_nodes(mut self) -> Self {
+        self.context.idle = Some(Rc::default());
+        self
     }
 
     /// Gives later runs a CPU of their own for each `worker`, the number of a thread that executes runs.
     #[must_use]
-    pub fn for_worker(self, worker: usize) -> Self {
-        Self { worker: Some(worker), ..self }
+    pub fn for_worker(mut self, worker: usize) -> Self {
+        self.context.worker = Some(worker);
+        self
     }
 
     /// Confines all user programs, in this run.
@@ -156,15 +127,16 @@ impl Processes {
 
     /// Plants a bug in built-in servers: one of `planted::BUGS` in splitbrain-explore.
     #[must_use]
-    pub fn with_planted_bug(self, planted_bug: Option<&'static str>) -> Self {
-        Self { planted_bug, ..self }
+    pub fn with_planted_bug(mut self, planted_bug: Option<&'static str>) -> Self {
+        self.context.planted_bug = planted_bug;
+        self
     }
 
     /// Sets how time passes in the run. In real time nodes get several messages at once and work at the same time,
     /// so the calling thread leaves its CPU.
     #[must_use]
     pub fn with_time(mut self, mode: TimeMode) -> Self {
-        self.timekeeping.mode = mode;
+        self.context.time_mode = mode;
         if mode == TimeMode::Wall {
             unpin();
         }
@@ -173,7 +145,7 @@ impl Processes {
 
     /// Ends the processes that wait for the next run. Returns whether the last run has reused any.
     pub fn forget_idle_nodes(&self) -> bool {
-        self.idle.as_ref().is_some_and(|idle| idle.forget())
+        self.context.idle.as_ref().is_some_and(|idle| idle.forget())
     }
 
     /// Prepares the next run: empties the directories of the nodes, and keeps what was learned about programs.
@@ -181,26 +153,15 @@ impl Processes {
     /// # Errors
     /// The files of the last run cannot be removed.
     pub fn for_next_run(&self) -> Result<Self, SystemError> {
-        if let Some(worker) = self.worker {
+        if let Some(worker) = self.context.worker {
             // A program that runs in real time may have made the thread leave its CPU. The process id lets
             // searches that run side by side on this machine begin with different CPUs.
             pin_to_nth_cpu(worker + std::process::id() as usize);
         }
-        self.file_times.remove();
+        self.context.file_times.remove();
         self.user_files.borrow_mut().forget_found();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
-        Ok(Self {
-            shims: Rc::clone(&self.shims),
-            file_times: Rc::clone(&self.file_times),
-            timekeeping: self.timekeeping.clone(),
-            fallbacks: self.fallbacks.clone(),
-            idle: self.idle.clone(),
-            planted_bug: self.planted_bug,
-            worker: self.worker,
-            user_files: Rc::clone(&self.user_files),
-            supervisor_refusal: Rc::clone(&self.supervisor_refusal),
-            ..Self::new(self.executable.clone(), self.nodes.clone(), self.step_limit, self.interruption.clone())
-        })
+        Ok(Self { user_files: Rc::clone(&self.user_files), ..Self::new(self.context.clone(), self.nodes.clone()) })
     }
 
     /// Empties the directories of the nodes. A log is emptied and not removed, because an idle process still writes to
@@ -228,7 +189,8 @@ impl Processes {
 
     fn watchdog(&mut self) -> Result<Rc<Watchdog>, SystemError> {
         if self.watchdog.is_none() {
-            self.watchdog = Some(Rc::new(Watchdog::start(self.step_limit, self.interruption.waits().clone())?));
+            self.watchdog =
+                Some(Rc::new(Watchdog::start(self.context.step_limit, self.context.interruption.waits().clone())?));
         }
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }
@@ -236,6 +198,18 @@ impl Processes {
     /// Returns the directory with all files of a node, which outlive its process.
     fn directory_of(&self, name: NodeName) -> PathBuf {
         self.nodes.join(name.to_string())
+    }
+
+    /// Creates the directory for the undo log of a node, and returns the path of the log.
+    fn undo_log(&mut self, name: NodeName) -> Result<PathBuf, SystemError> {
+        let directory = self.directory_of(name).join(UNDO_LOG_DIRECTORY);
+        create_directory(&directory)?;
+        Ok(self
+            .undo_logs
+            .entry(name)
+            .or_insert_with(|| TemporaryDirectory::adopt(absolute(&directory)))
+            .path()
+            .join("log"))
     }
 
     /// Makes the directories of a node, and returns what starts its process.
@@ -259,10 +233,7 @@ impl Processes {
             let data = directory.join("data");
             create_directory(&data)?;
             // Absolute, because a program may change its working directory.
-            Some(
-                std::path::absolute(data)
-                    .map_err(SystemError::while_trying(|| "resolve a directory path".to_owned()))?,
-            )
+            Some(absolute(&data))
         } else {
             None
         };
@@ -277,16 +248,10 @@ impl Processes {
             log: directory.join("log"),
             data,
             directories: self.plain_directories.get(&name).map(Rc::downgrade).unwrap_or_default(),
-            executable: self.executable.clone(),
-            shims: Rc::clone(&self.shims),
-            file_times: Rc::clone(&self.file_times),
-            timekeeping: self.timekeeping.clone(),
-            fallbacks: self.fallbacks.clone(),
+            context: self.context.clone(),
             watchdog: self.watchdog()?,
-            interruption: self.interruption.clone(),
-            planted_bug: self.planted_bug,
             beginning,
-            disk: disk.map(|setup| self.undo_logs.file_in(&directory).map(|log| (setup.clone(), log))).transpose()?,
+            disk: disk.map(|setup| self.undo_log(name).map(|log| (setup.clone(), log))).transpose()?,
             confinement: self.confinement.clone(),
         })
     }
@@ -299,7 +264,7 @@ impl Processes {
         beginning: Beginning,
     ) -> Result<(), SystemError> {
         let launcher = self.launcher(name, program, beginning, None)?;
-        let is_idle = |words| self.idle.as_ref().is_some_and(|idle| idle.has(name, words));
+        let is_idle = |words| self.context.idle.as_ref().is_some_and(|idle| idle.has(name, words));
         let start = starting::expected_runtime(&launcher);
         // A supervisor must know its disk before the program starts.
         let must_wait = start == Runtime::RealTime || start == Runtime::Supervised && beginning.may_have_disk;
@@ -312,11 +277,11 @@ impl Processes {
 
 impl Spawner for Processes {
     fn run_begins_by_wall_clock(&self) -> bool {
-        self.timekeeping.mode == TimeMode::Wall
+        self.context.time_mode == TimeMode::Wall
     }
 
     fn fallbacks(&self) -> Vec<Gap> {
-        self.fallbacks.gaps()
+        self.context.fallbacks.borrow().iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
     }
 
     fn runs_nodes_in_parallel(&self) -> bool {
@@ -326,7 +291,7 @@ impl Spawner for Processes {
     fn fill_in(&self, word: &str, server: NodeName) -> String {
         let mut data = self.data_of(server);
         if self.renames_nodes
-            && let Ok(inside) = data.strip_prefix(self.absolute_nodes())
+            && let Ok(inside) = data.strip_prefix(absolute(&self.nodes))
         {
             data = Path::new(FOLDER_OF_NODES).join(inside);
         }
@@ -382,7 +347,7 @@ impl Spawner for Processes {
         }
         // How an unknown program has to start is only known when the first node has begun. The names of Maelstrom are
         // an exception: its programs mostly run under a supervisor.
-        let is_unknown = program.spec().is_some_and(|spec| self.timekeeping.get(&spec.words).is_none());
+        let is_unknown = program.spec().is_some_and(|spec| !self.context.runtimes.borrow().contains_key(&spec.words));
         let has_other_names = names.iter().any(|name| name.kind != NodeKind::Node);
         if names.len() < 2 || is_unknown && has_other_names && names.iter().any(|name| name.is_server()) {
             return Ok(());
@@ -409,12 +374,12 @@ impl Spawner for Processes {
         }
         if let Some(option) =
             program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))
-            && ![TimeMode::Auto, TimeMode::Virtual].contains(&self.timekeeping.mode)
+            && ![TimeMode::Auto, TimeMode::Virtual].contains(&self.context.time_mode)
         {
             return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
         }
         let launcher = self.launcher(name, program, beginning, disk)?;
-        starting::spawn(launcher, self.idle.as_ref(), self.prepared.remove(&name), lines)
+        starting::spawn(launcher, self.prepared.remove(&name), lines)
     }
 }
 
@@ -447,11 +412,11 @@ impl Processes {
         let (child, network, directories) = started.await_network(name)?;
         self.keep_directories(name, Some(directories));
         let log = self.directory_of(name).join("log");
-        let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
+        let (watchdog, interruption) = (self.watchdog()?, self.context.interruption.clone());
         let pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
         let signs = ReadinessSigns::of(program, name)?;
         let hosts = self.hosts.path.clone();
-        Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), signs, log_start, hosts)))
+        Ok(Box::new(NetworkedHost::new(pipes, network, self.context.executable.clone(), signs, log_start, hosts)))
     }
 
     /// Returns whether a program with a network of its own runs in virtual time. Services outside of the run know no other
@@ -460,7 +425,7 @@ impl Processes {
     /// # Errors
     /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
     fn uses_supervisor(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
-        let mode = self.timekeeping.mode;
+        let mode = self.context.time_mode;
         let wants_virtual_time = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
         let option = program.option_requiring(OptionRequirement::PrivateDirectories);
         if self.confinement.is_some()
@@ -477,8 +442,8 @@ impl Processes {
             let has_outside = mode == TimeMode::Auto;
             return in_real_time(if has_outside { "`outside` selects real time" } else { "this run uses real time" });
         }
-        let executable = &self.executable;
-        let refusal = self.supervisor_refusal.get_or_init(|| {
+        let executable = &self.context.executable;
+        let refusal = self.context.supervisor_refusal.get_or_init(|| {
             let test = node_command(executable, std::process::id()).arg("test-supervisor").output();
             let said = |output: Output| String::from_utf8_lossy(&output.stderr).trim().to_owned();
             match test {
@@ -495,7 +460,10 @@ impl Processes {
             Some(reason) => {
                 in_real_time(&format!("this host does not support that: {reason}"))?;
                 log::warn!(target: PROCESSES, "programs with sockets fall back to real time: {reason}");
-                self.fallbacks.note_real_time(reason);
+                self.context.fallbacks.borrow_mut().insert(format!(
+                    "programs with sockets run in real time on this host ({reason}), so the run may not repeat and \
+                     assertions are off; allow ptrace, or choose real time with `--time wall`"
+                ));
                 Ok(false)
             }
             None => Ok(true),
@@ -517,7 +485,7 @@ impl Processes {
         // Those of the last incarnation are over.
         let _ = remove_tree(&commands);
         create_directory(&commands)?;
-        let commands = std::path::absolute(&commands).unwrap_or(commands);
+        let commands = absolute(&commands);
         // Whether the directory can be renamed is not known before the start.
         let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
@@ -568,7 +536,7 @@ impl Processes {
             mounts: NodeNamespaces {
                 name: name.to_string(),
                 shared: self.shared_directories(directory.as_deref()),
-                nodes: Some(self.absolute_nodes().into()),
+                nodes: Some(absolute(&self.nodes).into()),
                 device: None,
                 user: program.options.user.clone(),
             },
@@ -581,10 +549,10 @@ impl Processes {
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
-        let readiness = ReadinessProbe::new(signs, ports, &launcher.log, log_start);
-        let host =
-            ProcessHost::new(name, pipes, Runtime::SupervisedSockets, lines, None).with_disk(launcher.disk.is_some());
-        Ok(Box::new(SteppedHost::new(host, readiness, commands)))
+        let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
+        host.mailbox.readiness = Some(ReadinessProbe::new(signs, ports, &launcher.log, log_start));
+        host.mailbox.output_directory = commands;
+        Ok(Box::new(host))
     }
 
     /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
@@ -613,15 +581,10 @@ impl Processes {
         self.directories.entry(node).or_insert_with(new).replace(private);
     }
 
-    fn absolute_nodes(&self) -> PathBuf {
-        std::path::absolute(&self.nodes).unwrap_or_else(|_| self.nodes.clone())
-    }
-
     /// Returns the directory `{data}` of a server. It is not [`Spawner::files`], where servers that speak the node
     /// protocol keep what they report to the master.
     fn data_of(&self, name: NodeName) -> PathBuf {
-        let data = self.directory_of(name).join("files");
-        std::path::absolute(&data).unwrap_or(data)
+        absolute(&self.directory_of(name).join("files"))
     }
 
     /// Returns the directories that stay shared even if they are in `/tmp`, which each node has of its own: nodes and
@@ -644,7 +607,7 @@ impl Processes {
         let data = self.data_of(name);
         create_directory(&data)?;
         let log = open_log(&self.directory_of(name).join("log"))?;
-        let mut command = node_command(&self.executable, std::process::id());
+        let mut command = node_command(&self.context.executable, std::process::id());
         fix_environment(&mut command);
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard", "--"]);
         let fill_in = |word: &String| Spawner::fill_in(self, word, name);
@@ -663,6 +626,10 @@ impl Processes {
         }
         StartedNode::start(&namespaces, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 fn check_working_directory(path: &str, node: NodeName) -> Result<(), SystemError> {

@@ -1,5 +1,5 @@
 //! The host of a node in a process that works in steps: built-in nodes, and programs that accept lockstep
-//! themselves or through a shim.
+//! themselves, or through a shim or a supervisor.
 
 use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, limits};
@@ -7,17 +7,18 @@ use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP}
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date, write_line};
 use splitbrain_core::wire::json::write_json;
-use splitbrain_core::wire::ports::{LastPacket, PORTS, PortChange, PortOrder};
-use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
+use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
+use splitbrain_core::wire::program_disk::DiskOrder;
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    DiskAnswer, Host, HostControl, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup,
-    SupervisorControl,
+    DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup, SteppedProcess,
+    SupervisorMailbox,
 };
 
 use crate::idle::IdleSlot;
+use crate::launcher::Launcher;
 use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
 use crate::pipes::NodePipes;
 
@@ -47,10 +48,9 @@ pub(super) struct ProcessHost {
     next_run: Option<IdleSlot>,
     /// Whether a supervisor simulates the disk.
     has_disk: bool,
-    /// What a supervisor has reported, until it is taken.
+    /// The events of the current step.
     events: Vec<SupervisorEvent>,
-    disk_calls: Vec<DiskCall>,
-    observations: Vec<Observation>,
+    pub mailbox: SupervisorMailbox,
 }
 
 /// The lines that a node got ahead of their steps.
@@ -87,18 +87,11 @@ impl LinesAhead {
 }
 
 impl ProcessHost {
-    /// Takes over a process that waits for `init`. With `next_run` the process may wait there for another run in the
-    /// end.
-    pub fn new(
-        name: NodeName,
-        pipes: NodePipes,
-        runtime: Runtime,
-        lines: LineCapture,
-        next_run: Option<IdleSlot>,
-    ) -> Self {
+    /// Takes over a process that waits for `init`.
+    pub fn new(launcher: &Launcher, pipes: NodePipes, runtime: Runtime, lines: LineCapture) -> Self {
         Self {
-            name,
-            text: name.to_string(),
+            name: launcher.name,
+            text: launcher.name.to_string(),
             pipes,
             runtime,
             unanswered_init: None,
@@ -106,45 +99,17 @@ impl ProcessHost {
             wants_log: lines == LineCapture::Wanted,
             ahead: LinesAhead::default(),
             can_reset: false,
-            next_run,
-            has_disk: false,
+            next_run: launcher.idle_slot(),
+            has_disk: launcher.disk.is_some() && runtime.capabilities().supervisor,
             events: Vec::new(),
-            disk_calls: Vec::new(),
-            observations: Vec::new(),
+            mailbox: SupervisorMailbox::default(),
         }
-    }
-
-    /// Notes whether the process was started with a simulated disk, which only a supervisor uses.
-    pub fn with_disk(self, has_disk: bool) -> Self {
-        Self { has_disk: has_disk && self.runtime.capabilities().supervisor, ..self }
-    }
-
-    /// Returns the events that the supervisor has reported since the last call.
-    pub fn take_events(&mut self) -> Vec<SupervisorEvent> {
-        std::mem::take(&mut self.events)
     }
 
     /// Tells the supervisor how the ports of other nodes have changed. A step must follow.
-    pub fn update_ports(&mut self, changes: Vec<PortChange>) -> Result<(), ProtocolError> {
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let line = self.line_of(&PortOrder::Update(changes));
-        self.pipes.send_rest(&line)
-    }
-
-    /// See [`SteppedNetwork::close_sockets`](splitbrain_sim::cluster::SteppedNetwork::close_sockets).
-    pub fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {
-        let (line, mut packets) = (self.line_of(&PortOrder::CloseAll), Vec::new());
-        self.pipes.send(&line)?;
-        loop {
-            let line = self.pipes.receive()?;
-            match SupervisorEvent::parse_line(line) {
-                Some(SupervisorEvent::LastPacket(packet)) => packets.push(packet),
-                Some(SupervisorEvent::SocketsClosed) => return self.pipes.finish().map(|()| packets),
-                _ => return Err(malformed(line, "the supervisor did not close its sockets")),
-            }
-        }
+    fn send_port_changes(&mut self) -> Result<(), ProtocolError> {
+        let changes = std::mem::take(&mut self.mailbox.foreign_ports);
+        if changes.is_empty() { Ok(()) } else { self.pipes.send_rest(&self.line_of(&PortOrder::Update(changes))) }
     }
 
     fn line_of(&self, order: &PortOrder) -> Vec<u8> {
@@ -181,6 +146,66 @@ impl ProcessHost {
             "{{\"src\":\"{source}\",\"dest\":\"{node}\",\"now\":{now},\"step\":{step},\"offer\":{offer},\"body\":{body}}}\n"
         )
         .into_bytes()
+    }
+
+    /// Sends the line of a step, and reads the output.
+    fn exchange(
+        &mut self,
+        header: StepHeader,
+        input: StepInput<'_>,
+        output: &mut StepOutput,
+    ) -> Result<(), ProtocolError> {
+        output.clear();
+        let date = self.date_in(header);
+        input.write(&mut output.line, self.name, header);
+        add_date(&mut output.line, date);
+        if let StepInput::Init(_) = input {
+            self.pipes.begin_init(self.runtime);
+        }
+        match input {
+            _ if !self.ahead.are_over() => {
+                let rest = self.ahead.begin(&output.line);
+                if rest.len() == output.line.len() {
+                    self.pipes.send(rest)?;
+                } else {
+                    self.pipes.note_given(&output.line);
+                    self.pipes.send_rest(rest)?;
+                }
+            }
+            StepInput::Init(init) if self.has_speaker() => {
+                let mut line = self.init_with_offer(header, init);
+                add_date(&mut line, date);
+                self.pipes.send(&line)?;
+            }
+            _ => self.pipes.send(&output.line)?,
+        }
+        let result = match input {
+            StepInput::Init(init) => {
+                let begun = self.read_first_step(init, header.step, output);
+                if begun.is_ok() && !self.has_speaker() {
+                    self.pipes.join_master();
+                }
+                begun
+            }
+            StepInput::Input(_) | StepInput::DiskSpace(_) => self.read_step(header.step, output),
+        };
+        match &result {
+            Ok(()) if self.unanswered_init.is_none() => self.pipes.end_init(),
+            Err(ProtocolError::Line { problem: LineProblem::Malformed(_), .. }) => self.pipes.await_listener(),
+            Ok(()) | Err(_) => {}
+        }
+        if self.wants_log {
+            output.log_bytes = self.pipes.read_log(&mut output.log);
+        }
+        result.map_err(|error| match error {
+            // The pipes do not know which lines the node had written before the timeout.
+            ProtocolError::StepTimeout { line, seconds, activity, .. } => {
+                let lines = output.lines.strip_suffix(b"\n");
+                let last = lines.and_then(|lines| lines.rsplit(|&byte| byte == b'\n').next()).map(Quoted::new);
+                ProtocolError::StepTimeout { line, seconds, last, activity }
+            }
+            other => other,
+        })
     }
 
     /// Reads the answer to `init`, and the rest of the first step.
@@ -230,20 +255,22 @@ impl ProcessHost {
         let has_events = self.has_disk || self.runtime == Runtime::SupervisedSockets;
         loop {
             let may_observe =
-                self.runtime.capabilities().supervisor && self.observations.len() < limits::OUTPUTS_IN_A_STEP;
+                self.runtime.capabilities().supervisor && self.mailbox.observations.len() < limits::OUTPUTS_IN_A_STEP;
             let line = self.pipes.receive()?;
             // Events are not among the lines of the step, which a replay compares.
             match SupervisorEvent::parse_line(line) {
                 Some(SupervisorEvent::Observed(found)) if may_observe => {
-                    self.observations.push(found);
+                    self.mailbox.observations.push(found);
                     continue;
                 }
                 Some(event) if has_events => {
-                    if self.events.len() >= limits::OUTPUTS_IN_A_STEP || self.disk_calls.len() >= DISK_CALLS_IN_A_STEP {
+                    if self.events.len() >= limits::OUTPUTS_IN_A_STEP
+                        || self.mailbox.disk_calls.len() >= DISK_CALLS_IN_A_STEP
+                    {
                         return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
                     }
                     match event {
-                        SupervisorEvent::DiskCall(call) => self.disk_calls.push(call),
+                        SupervisorEvent::DiskCall(call) => self.mailbox.disk_calls.push(call),
                         event => self.events.push(event),
                     }
                     continue;
@@ -300,79 +327,29 @@ impl Host for ProcessHost {
     }
 
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        output.clear();
-        let date = self.date_in(header);
-        input.write(&mut output.line, self.name, header);
-        add_date(&mut output.line, date);
-        if let StepInput::Init(_) = input {
-            self.pipes.begin_init(self.runtime);
+        if self.runtime != Runtime::SupervisedSockets {
+            return self.exchange(header, input, output);
         }
-        match input {
-            _ if !self.ahead.are_over() => {
-                let rest = self.ahead.begin(&output.line);
-                if rest.len() == output.line.len() {
-                    self.pipes.send(rest)?;
-                } else {
-                    self.pipes.note_given(&output.line);
-                    self.pipes.send_rest(rest)?;
-                }
-            }
-            StepInput::Init(init) if self.has_speaker() => {
-                let mut line = self.init_with_offer(header, init);
-                add_date(&mut line, date);
-                self.pipes.send(&line)?;
-            }
-            _ => self.pipes.send(&output.line)?,
-        }
-        let result = match input {
-            StepInput::Init(init) => {
-                let begun = self.read_first_step(init, header.step, output);
-                if begun.is_ok() && !self.has_speaker() {
-                    self.pipes.join_master();
-                }
-                begun
-            }
-            StepInput::Input(_) | StepInput::DiskSpace(_) => self.read_step(header.step, output),
-        };
-        match &result {
-            Ok(()) if self.unanswered_init.is_none() => self.pipes.end_init(),
-            Err(ProtocolError::Line { problem: LineProblem::Malformed(_), .. }) => self.pipes.await_listener(),
-            Ok(()) | Err(_) => {}
-        }
-        if self.wants_log {
-            output.log_bytes = self.pipes.read_log(&mut output.log);
+        let result = self.send_port_changes().and_then(|()| self.exchange(header, input, output));
+        // A command may have exited in the step in which its node died.
+        for event in self.events.drain(..) {
+            self.mailbox.handle_event(event);
         }
         result.map_err(|error| match error {
-            // The pipes do not know which lines the node had written before the timeout.
-            ProtocolError::StepTimeout { line, seconds, activity, .. } => {
-                let lines = output.lines.strip_suffix(b"\n");
-                let last = lines.and_then(|lines| lines.rsplit(|&byte| byte == b'\n').next()).map(Quoted::new);
-                ProtocolError::StepTimeout { line, seconds, last, activity }
-            }
-            other => other,
-        })
-    }
-
-    fn give_ahead(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
-        if self.ahead.are_over() {
-            self.ahead.clear();
-        } else if !self.pipes.process.is_built_in() || self.ahead.lines.len() > BYTES_AHEAD {
-            // A user program gets a single line. With a second line in its own buffer, a program that polls
-            // its standard input would wait although it has an input.
-            return false;
+            // The line was for the supervisor: the program takes none.
+            ProtocolError::Died { how, .. } => ProtocolError::Died { how, line: Quoted::new(b"") },
+            error => error,
+        })?;
+        if let Some(readiness) = &mut self.mailbox.readiness {
+            readiness.check();
         }
-        let date = self.date_in(header);
-        input.write(&mut self.ahead.lines, self.name, header);
-        add_date(&mut self.ahead.lines, date);
-        true
-    }
-
-    fn send_ahead(&mut self) {
-        let LinesAhead { lines, sent, .. } = &mut self.ahead;
-        *sent += self.pipes.send_ahead(&lines[*sent..]);
+        Ok(())
     }
 
     fn inspect(&mut self, question: &Inspect) -> Result<Option<InspectOk>, ProtocolError> {
+        if self.runtime == Runtime::SupervisedSockets {
+            return Ok(None);
+        }
         let mut line = Vec::new();
         write_line(&mut line, MASTER, self.name, |out| write_json(out, question));
         self.pipes.send(&line)?;
@@ -382,11 +359,14 @@ impl Host for ProcessHost {
     }
 
     fn startup(&self) -> Startup {
+        if let Some(readiness) = &self.mailbox.readiness {
+            return readiness.startup();
+        }
         if self.unanswered_init.is_some() { Startup::Pending } else { Startup::Ready { agreement: self.agreement } }
     }
 
-    fn control(&mut self) -> HostControl<'_> {
-        if self.runtime.capabilities().supervisor { HostControl::Supervised(self) } else { HostControl::StepsOnly }
+    fn stepped(&mut self) -> Option<&mut dyn SteppedProcess> {
+        Some(self)
     }
 
     fn kill(&mut self) {
@@ -418,13 +398,44 @@ impl Host for ProcessHost {
     }
 }
 
-impl SupervisorControl for ProcessHost {
-    fn take_observations(&mut self) -> Vec<Observation> {
-        std::mem::take(&mut self.observations)
+impl SteppedProcess for ProcessHost {
+    fn give_ahead(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
+        if self.runtime == Runtime::SupervisedSockets {
+            return false;
+        }
+        if self.ahead.are_over() {
+            self.ahead.clear();
+        } else if !self.pipes.process.is_built_in() || self.ahead.lines.len() > BYTES_AHEAD {
+            // A user program gets a single line. With a second line in its own buffer, a program that polls
+            // its standard input would wait although it has an input.
+            return false;
+        }
+        let date = self.date_in(header);
+        input.write(&mut self.ahead.lines, self.name, header);
+        add_date(&mut self.ahead.lines, date);
+        true
     }
 
-    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
-        std::mem::take(&mut self.disk_calls)
+    fn send_ahead(&mut self) {
+        let LinesAhead { lines, sent, .. } = &mut self.ahead;
+        *sent += self.pipes.send_ahead(&lines[*sent..]);
+    }
+
+    fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {
+        let (line, mut packets) = (self.line_of(&PortOrder::CloseAll), Vec::new());
+        self.pipes.send(&line)?;
+        loop {
+            let line = self.pipes.receive()?;
+            match SupervisorEvent::parse_line(line) {
+                Some(SupervisorEvent::LastPacket(packet)) => packets.push(packet),
+                Some(SupervisorEvent::SocketsClosed) => return self.pipes.finish().map(|()| packets),
+                _ => return Err(malformed(line, "the supervisor did not close its sockets")),
+            }
+        }
+    }
+
+    fn supervisor(&mut self) -> Option<&mut SupervisorMailbox> {
+        if self.runtime.capabilities().supervisor { Some(&mut self.mailbox) } else { None }
     }
 
     fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {

@@ -4,28 +4,29 @@
 //! it to. The shim speaks the node protocol on behalf of the program. To add a language, add its module in `shim/`,
 //! and the variables that make its interpreter load the module to [`ShimFiles::environment`].
 
-use std::cell::Cell;
+use std::cell::OnceCell;
 use std::ffi::OsString;
-use std::fs;
 use std::path::PathBuf;
 
 use splitbrain_core::base::SystemError;
 use splitbrain_host::fixed_modes;
+use splitbrain_host::temporary::TemporaryDirectory;
 
 const PYTHON: (&str, &str) = ("sitecustomize.py", include_str!("shim/sitecustomize.py"));
 const NODE: (&str, &str) = ("shim.js", include_str!("shim/shim.js"));
 
 /// The directory with the modules of all shims. It is removed when the value that has written the modules is dropped.
+#[derive(Default)]
 pub(super) struct ShimFiles {
     directory: PathBuf,
-    are_written: Cell<bool>,
+    written: OnceCell<TemporaryDirectory>,
 }
 
 impl ShimFiles {
     /// Chooses the directory, which must be absolute, since an interpreter may run in another one. Nothing is written
     /// yet.
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory, are_written: Cell::default() }
+        Self { directory, written: OnceCell::new() }
     }
 
     /// Returns the variables that make interpreters load the modules. The first call writes the modules.
@@ -33,13 +34,13 @@ impl ShimFiles {
     /// # Errors
     /// A module cannot be written.
     pub fn environment(&self) -> Result<[(&'static str, OsString); 3], SystemError> {
-        if !self.are_written.get() {
+        if self.written.get().is_none() {
             let attempt = || format!("write to the directory {}", self.directory.display());
             fixed_modes::create_dir_all(&self.directory).map_err(SystemError::while_trying(attempt))?;
             for (name, text) in [PYTHON, NODE] {
                 fixed_modes::write(&self.directory.join(name), text).map_err(SystemError::while_trying(attempt))?;
             }
-            self.are_written.set(true);
+            self.written.get_or_init(|| TemporaryDirectory::adopt(self.directory.clone()));
         }
         let mut python_path = self.directory.clone().into_os_string();
         if let Some(others) = std::env::var_os("PYTHONPATH") {
@@ -48,14 +49,5 @@ impl ShimFiles {
         }
         let node_options = format!("--require \"{}\"", self.directory.join(NODE.0).display());
         Ok([("SPLITBRAIN_SHIM", "1".into()), ("PYTHONPATH", python_path), ("NODE_OPTIONS", node_options.into())])
-    }
-}
-
-impl Drop for ShimFiles {
-    fn drop(&mut self) {
-        if self.are_written.get() {
-            // An error is ignored: files that stay are in the run's own directory.
-            let _ = fs::remove_dir_all(&self.directory);
-        }
     }
 }

@@ -12,14 +12,10 @@
 //!
 //! Servers that are named as in Maelstrom (n0, n1, …) leave out the first way.
 //!
-//! All other nodes with this program start at once in the way that has worked ([`ProgramTimekeeping`]).
+//! All other nodes with this program start at once in the way that has worked.
 //!
 //! Deliberately missing: programs with a network of their own. The script names them (`network=ip`), and they never get
 //! `init`.
-//!
-//! [`ProgramTimekeeping`]: super::timekeeping::ProgramTimekeeping
-
-use std::rc::Rc;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
@@ -28,17 +24,17 @@ use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
 
-use crate::hash_seed::hash_seed;
-use crate::idle::{IdleNodes, IdleSlot};
+use crate::context::TimeMode;
+use crate::cpus::unpin;
 use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
-use crate::timekeeping::TimeMode;
+use crate::wall_clock_host::WallClockHost;
 
 /// Returns the ways in which a program may run, the most likely one first.
 fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
     use Runtime::{Lockstep, RealTime, Shim, Supervised};
-    let runtimes: &[_] = match launcher.timekeeping.mode {
+    let runtimes: &[_] = match launcher.context.time_mode {
         TimeMode::Auto => &[Lockstep, Supervised, Shim, RealTime],
         TimeMode::Virtual => &[Lockstep, Supervised, Shim],
         TimeMode::Shims => &[Lockstep, Shim, RealTime],
@@ -74,7 +70,6 @@ pub(super) fn expected_runtime(launcher: &Launcher) -> Runtime {
 /// started.
 pub(super) fn spawn(
     launcher: Launcher,
-    idle: Option<&Rc<IdleNodes>>,
     prepared: Option<(Runtime, NodePipes)>,
     lines: LineCapture,
 ) -> Result<Box<dyn Host>, SystemError> {
@@ -82,25 +77,22 @@ pub(super) fn spawn(
     // The first node of this program may have shown meanwhile that it has to start in another way.
     let prepared = prepared.filter(|(runtime, _)| *runtime == start).map(|(_, pipes)| pipes);
     if launcher.known_runtime().is_none() {
-        return Ok(Box::new(FirstStart { launcher, lines, idle: idle.cloned(), prepared, successor: None }));
+        return Ok(Box::new(FirstStart { launcher, lines, prepared, successor: None }));
     }
     if start == Runtime::RealTime {
         return Ok(Box::new(launcher.start_in_real_time()?));
     }
-    let place = launcher.idle_slot(idle);
-    let pipes = match place.as_ref().and_then(IdleSlot::take).or(prepared) {
+    let pipes = match launcher.idle_slot().and_then(|slot| slot.take()).or(prepared) {
         Some(pipes) => pipes,
         None => launcher.start(start)?,
     };
-    Ok(Box::new(ProcessHost::new(launcher.name, pipes, start, lines, place).with_disk(launcher.disk.is_some())))
+    Ok(Box::new(ProcessHost::new(&launcher, pipes, start, lines)))
 }
 
 /// The first node with a program, of which nobody knows yet how it runs.
 struct FirstStart {
     launcher: Launcher,
     lines: LineCapture,
-    /// The processes that wait for the next run.
-    idle: Option<Rc<IdleNodes>>,
     /// The process for the first way, if there is one already.
     prepared: Option<NodePipes>,
     /// The host with which the node continues after `init`.
@@ -127,9 +119,7 @@ impl Host for FirstStart {
                 Some(pipes) => pipes,
                 None => self.launcher.start(runtime).map_err(|error| cannot_start(error, &output.line))?,
             };
-            let place = self.launcher.idle_slot(self.idle.as_ref());
-            let mut host = ProcessHost::new(self.launcher.name, pipes, runtime, self.lines, place)
-                .with_disk(self.launcher.disk.is_some());
+            let mut host = ProcessHost::new(&self.launcher, pipes, runtime, self.lines);
             let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(runtime));
             let next_may_work = result.as_ref().is_err_and(|error| next_may_work(runtime, error, &mut host, output));
             let error = match result {
@@ -205,12 +195,9 @@ impl Launcher {
         }))
     }
 
-    /// Returns the place in which the process may wait for the next run.
-    fn idle_slot(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdleSlot> {
-        // A supervisor gets its options only when it starts.
-        if self.supervisor_option().is_some() {
-            return None;
-        }
-        Some(idle?.place(self.name, self.user_program()?, hash_seed(self.name, self.beginning)))
+    /// Starts a program in real time. The master's thread leaves its CPU, because such programs work at the same time.
+    fn start_in_real_time(&self) -> Result<WallClockHost, SystemError> {
+        unpin();
+        Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
     }
 }

@@ -46,11 +46,13 @@ pub(super) struct UserFiles {
     found: BTreeSet<PathBuf>,
 }
 
-impl UserFiles {
-    pub fn new() -> Self {
+impl Default for UserFiles {
+    fn default() -> Self {
         Self { started: SystemTime::now(), listed: BTreeSet::new(), originals: BTreeMap::new(), found: BTreeSet::new() }
     }
+}
 
+impl UserFiles {
     /// Lists the working directory and the paths in a command line, which may be that of a shell, unless they are listed.
     pub fn list(&mut self, words: &[String]) {
         let parts =

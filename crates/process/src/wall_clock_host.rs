@@ -11,7 +11,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, StepHeader, write_line};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    Host, HostControl, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, Runtime, Startup, WallClock,
+    Host, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, Runtime, Startup, WallClock,
     WallClockProgram,
 };
 
@@ -150,8 +150,8 @@ impl Host for WallClockHost {
         if self.unanswered_init.is_some() { Startup::Pending } else { Startup::Ready { agreement: self.agreement } }
     }
 
-    fn control(&mut self) -> HostControl<'_> {
-        HostControl::RealTime(self)
+    fn real_time(&mut self) -> Option<&mut dyn WallClockProgram> {
+        Some(self)
     }
 
     fn kill(&mut self) {

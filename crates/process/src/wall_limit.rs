@@ -6,14 +6,13 @@
 //! 3. At last the master exits. It is stuck itself if nobody reads its output.
 
 use std::io::{self, Write as _};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use splitbrain_core::base::{SystemError, Verdict, limits};
 use splitbrain_sim::cluster::{Interruption, LimitReached};
 
 use crate::signals::exit_at_once;
+use crate::timer_thread::TimerThread;
 
 /// How long a node may continue with its step after the limit.
 const LAST_STEP: Duration = Duration::from_millis(500);
@@ -23,7 +22,7 @@ const LEAVE: Duration = Duration::from_secs(2 * limits::LEAVE_WALL_SECONDS);
 /// The limit of a run. Dropping this clears it.
 #[derive(Debug)]
 pub struct WallLimit {
-    thread: Option<(Sender<()>, JoinHandle<()>)>,
+    _thread: TimerThread,
 }
 
 impl WallLimit {
@@ -32,20 +31,18 @@ impl WallLimit {
     /// # Errors
     /// No thread can be started.
     pub fn start(seconds: u64, interruption: &Interruption) -> Result<Self, SystemError> {
-        let (clear, cleared) = channel();
         let shared = interruption.clone();
         shared.note_limit(seconds);
-        let watch = move || {
-            let is_over = |span| cleared.recv_timeout(span) == Err(RecvTimeoutError::Timeout);
-            if !is_over(Duration::from_secs(seconds)) {
+        let thread = TimerThread::start(move |sleep| {
+            if !sleep(Duration::from_secs(seconds)) {
                 return;
             }
             shared.note_reached_limit(seconds);
-            if !is_over(LAST_STEP) {
+            if !sleep(LAST_STEP) {
                 return;
             }
             shared.end_all();
-            if is_over(LEAVE) {
+            if sleep(LEAVE) {
                 let reached = LimitReached::WallTime { seconds, busy: None };
                 // An error is ignored: nobody may read standard error either.
                 let _ = writeln!(
@@ -54,20 +51,9 @@ impl WallLimit {
                 );
                 exit_at_once(&shared, Verdict::Undecided);
             }
-        };
-        let thread = std::thread::Builder::new().spawn(watch);
+        });
         let thread =
             thread.map_err(SystemError::while_trying(|| "start the thread that enforces --wall-limit".to_owned()))?;
-        Ok(Self { thread: Some((clear, thread)) })
-    }
-}
-
-impl Drop for WallLimit {
-    fn drop(&mut self) {
-        if let Some((clear, thread)) = self.thread.take() {
-            drop(clear);
-            // An error is ignored: it stands for a panic of the thread, which was printed.
-            let _ = thread.join();
-        }
+        Ok(Self { _thread: thread })
     }
 }

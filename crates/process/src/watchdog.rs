@@ -5,9 +5,7 @@
 //! the clock in each step.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use splitbrain_core::base::log_target::PROCESSES;
@@ -15,6 +13,7 @@ use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_sim::cluster::Waits;
 
 use crate::node_process::NodeProcess;
+use crate::timer_thread::TimerThread;
 
 /// The least number of ticks in the limit of a step.
 const TICKS: u32 = 20;
@@ -47,8 +46,9 @@ struct SeenStep {
 #[derive(Debug)]
 pub struct Watchdog {
     watched: Arc<WatchState>,
-    limit: Duration,
-    thread: Option<(Sender<()>, JoinHandle<()>)>,
+    /// How long a step may take.
+    pub limit: Duration,
+    _thread: TimerThread,
 }
 
 impl Watchdog {
@@ -58,26 +58,18 @@ impl Watchdog {
     /// No thread can be started.
     pub fn start(limit: Duration, waits: Waits) -> Result<Self, SystemError> {
         let watched = Arc::new(WatchState::default());
-        let (stop, stopped) = channel();
         let shared = Arc::clone(&watched);
         let tick = LONGEST_TICK.min(limit / TICKS);
-        let watch = move || {
+        let thread = TimerThread::start(move |sleep| {
             let mut seen = SeenStep::default();
-            while stopped.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
+            while sleep(tick) {
                 if shared.tick(&mut seen, tick) {
                     shared.handle_long_step(&mut seen, tick, limit, &waits);
                 }
             }
-        };
-        let thread = std::thread::Builder::new().spawn(watch);
+        });
         let thread = thread.map_err(SystemError::while_trying(|| "start the node watchdog".to_owned()))?;
-        Ok(Self { watched, limit, thread: Some((stop, thread)) })
-    }
-
-    /// Returns how long a step may take.
-    #[must_use]
-    pub fn limit(&self) -> Duration {
-        self.limit
+        Ok(Self { watched, limit, _thread: thread })
     }
 
     /// Notes that a node begins a step.
@@ -133,16 +125,6 @@ impl WatchState {
             log::warn!(target: PROCESSES, "{name} has exceeded the step limit");
             set(&self.killed, Some(process));
             process.end();
-        }
-    }
-}
-
-impl Drop for Watchdog {
-    fn drop(&mut self) {
-        if let Some((stop, thread)) = self.thread.take() {
-            drop(stop);
-            // An error is ignored: it stands for a panic of the thread, which was printed.
-            let _ = thread.join();
         }
     }
 }

@@ -11,6 +11,7 @@ use splitbrain_host::fixed_modes;
 use splitbrain_sim::cluster::{Servers, fill_in_with_network};
 
 /// The file `/etc/hosts` of the nodes, which all of them share.
+#[derive(Default)]
 pub struct HostsFile {
     /// All nodes that have addresses.
     pub names: Vec<NodeName>,
@@ -26,17 +27,6 @@ pub struct HostsFile {
 }
 
 impl HostsFile {
-    pub fn new(path: PathBuf) -> Self {
-        Self {
-            names: Vec::new(),
-            aliases: BTreeMap::new(),
-            outside: Vec::new(),
-            is_dual: false,
-            is_localhost: false,
-            path,
-        }
-    }
-
     /// Adds nodes, and the hosts of services outside of the run. Nodes that run already find them too.
     pub fn add(&mut self, names: &[NodeName], services: &[OutsideService]) -> Result<(), SystemError> {
         for service in services {

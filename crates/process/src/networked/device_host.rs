@@ -19,8 +19,8 @@ use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_host::diagnostic_log;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    ErrorStream, Host, HostControl, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput,
-    ProtocolError, ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
+    ErrorStream, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
+    ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
 };
 use tun_rs::VIRTIO_NET_HDR_LEN;
 
@@ -163,6 +163,10 @@ impl WallClockProgram for NetworkedHost {
         Ok(wait_status.map(ProgramEnd::from_wait_status).map(ProgramOutput::Ended))
     }
 
+    fn device(&mut self) -> Option<&mut dyn NetworkDevice> {
+        Some(self)
+    }
+
     fn poll_fds(&self) -> Vec<PollFd<'_>> {
         let device = PollFd::new(self.network.device.as_fd(), PollFlags::POLLIN);
         std::iter::once(device).chain(self.pipes.poll_fds(false)).collect()
@@ -184,8 +188,8 @@ impl Host for NetworkedHost {
         self.readiness.startup()
     }
 
-    fn control(&mut self) -> HostControl<'_> {
-        HostControl::TunDevice(self)
+    fn real_time(&mut self) -> Option<&mut dyn WallClockProgram> {
+        Some(self)
     }
 
     fn kill(&mut self) {

@@ -293,8 +293,9 @@ fn replay_run(
             SavedNodeEvent::DiskOrdered(order) => match (*order, &mut node.host) {
                 (DiskOrder::Begin(setup), _) => node.disk = Some(setup),
                 (order, Some(host)) => {
-                    let supervisor =
-                        host.control().supervisor().ok_or_else(|| unsound("the node has no supervisor"))?;
+                    let (true, Some(supervisor)) = (host.runtime().capabilities().supervisor, host.stepped()) else {
+                        return Err(unsound("the node has no supervisor"));
+                    };
                     supervisor.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??;
                 }
                 (_, None) => return Err(unsound("a dead node cannot get an order")),
@@ -443,8 +444,8 @@ impl ReplayedNode {
                 is_revision_assumed,
             }))
         };
-        if let Some(supervisor) = host.control().supervisor() {
-            supervisor.take_disk_calls();
+        if let Some(supervisor) = host.stepped().and_then(|process| process.supervisor()) {
+            supervisor.disk_calls.clear();
         }
         let is_first = !std::mem::replace(&mut self.has_run, true);
         result.map_err(|error| match error {

@@ -8,75 +8,38 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::Packet;
-use splitbrain_core::wire::ports::{LastPacket, PortChange};
-use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder};
-use splitbrain_core::wire::supervisor::{ConsoleStatus, Observation};
-use splitbrain_protocols::node::NodeOutput;
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::ports::LastPacket;
+use splitbrain_core::wire::program_disk::{DiskLoss, DiskOrder};
+use splitbrain_protocols::node::{NodeOutput, StepInput};
 
+use crate::cluster::hosts::mailbox::SupervisorMailbox;
 use crate::cluster::hosts::networked::{ErrorStream, NodeCommand, ProgramEnd, ReadinessProbe};
 use crate::cluster::protocol_error::ProtocolError;
 
-/// The handle for the operations of a live node's runtime.
-pub enum HostControl<'a> {
-    /// The node only takes steps.
-    StepsOnly,
-    /// A Maelstrom program under the supervisor.
-    Supervised(&'a mut dyn SupervisorControl),
-    /// A TCP or UDP program under the supervisor.
-    SupervisedSockets(&'a mut dyn SteppedNetwork),
-    /// A Maelstrom program in real time.
-    RealTime(&'a mut dyn WallClockProgram),
-    /// A TCP or UDP program in real time.
-    TunDevice(&'a mut dyn NetworkDevice),
-}
+/// A process that works in steps of virtual time, with or without a supervisor.
+pub trait SteppedProcess {
+    /// Queues the input of a later step, which [`send_ahead`](Self::send_ahead) sends. The next steps must get the
+    /// queued inputs in their order. Returns false if the node cannot have one more input ahead.
+    fn give_ahead(&mut self, header: StepHeader, input: StepInput<'_>) -> bool;
 
-impl<'a> HostControl<'a> {
-    pub(crate) fn supervisor(self) -> Option<&'a mut dyn SupervisorControl> {
-        match self {
-            Self::Supervised(supervisor) => Some(supervisor),
-            Self::SupervisedSockets(network) => Some(network.supervisor()),
-            Self::StepsOnly | Self::RealTime(_) | Self::TunDevice(_) => None,
-        }
-    }
+    /// Sends the node its queued inputs, so that it may work on them while other nodes work.
+    fn send_ahead(&mut self);
 
-    pub(crate) fn real_time(self) -> Option<&'a mut dyn WallClockProgram> {
-        match self {
-            Self::RealTime(program) => Some(program),
-            Self::TunDevice(device) => Some(device),
-            Self::StepsOnly | Self::Supervised(_) | Self::SupervisedSockets(_) => None,
-        }
-    }
+    /// Returns what the cluster exchanges with the supervisor, if the process has one.
+    fn supervisor(&mut self) -> Option<&mut SupervisorMailbox>;
 
-    pub(crate) fn readiness_probe(self) -> Option<&'a mut ReadinessProbe> {
-        match self {
-            Self::SupervisedSockets(network) => Some(network.readiness_probe()),
-            Self::TunDevice(device) => Some(device.readiness_probe()),
-            Self::StepsOnly | Self::Supervised(_) | Self::RealTime(_) => None,
-        }
-    }
-
-    pub(crate) fn sockets(self) -> Option<&'a mut dyn SteppedNetwork> {
-        if let Self::SupervisedSockets(network) = self { Some(network) } else { None }
-    }
-
-    pub(crate) fn device(self) -> Option<&'a mut dyn NetworkDevice> {
-        if let Self::TunDevice(device) = self { Some(device) } else { None }
-    }
-}
-
-/// What every supervisor can do.
-pub trait SupervisorControl {
-    /// Returns the observations since the last call.
-    fn take_observations(&mut self) -> Vec<Observation>;
-
-    /// Returns the disk calls since the last call.
-    fn take_disk_calls(&mut self) -> Vec<DiskCall>;
-
-    /// Sends a request for the simulated disk, between two steps. The inner error is a failure of the host's files.
+    /// Sends the supervisor a request for the disk, between two steps. The inner error is a failure of the host's files.
     ///
     /// # Errors
     /// The node broke the protocol, or died.
     fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError>;
+
+    /// Has the supervisor close all sockets before the node is killed, and returns the packets that tell its peers.
+    ///
+    /// # Errors
+    /// The node broke the protocol, or died.
+    fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError>;
 }
 
 /// What a power loss has done to the files of a supervised program.
@@ -88,37 +51,6 @@ pub struct DiskAnswer {
     pub had_unsynced_changes: bool,
     /// What it could not test.
     pub gaps: Vec<Gap>,
-}
-
-/// What only a supervised node with its own network can do. It runs in virtual time.
-pub trait SteppedNetwork {
-    /// Returns its supervisor.
-    fn supervisor(&mut self) -> &mut dyn SupervisorControl;
-
-    /// Returns the probe that checks whether the program is ready.
-    fn readiness_probe(&mut self) -> &mut ReadinessProbe;
-
-    /// Returns how the program has ended, if its supervisor has reported that since the last call.
-    fn take_program_end(&mut self) -> Option<ProgramEnd>;
-
-    /// Returns the status of the console after the last step.
-    fn console_status(&self) -> ConsoleStatus;
-
-    /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
-    /// command, which may exit in that same step.
-    fn expect_command(&mut self, number: u64) -> NodeCommand;
-
-    /// Gives the node, before its next step, the changes of other nodes' ports under `network=localhost`.
-    fn queue_port_changes(&mut self, changes: Vec<PortChange>);
-
-    /// Returns the changes of its own ports since the last call.
-    fn take_port_changes(&mut self) -> Vec<PortChange>;
-
-    /// Closes all its sockets before it is killed, and returns the packets that tell its peers.
-    ///
-    /// # Errors
-    /// The node broke the protocol, or died.
-    fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError>;
 }
 
 /// A program that runs in real time: it works whenever it wants to, and the master reads its output when there is
@@ -133,6 +65,11 @@ pub trait WallClockProgram {
     /// Returns the file descriptors that are ready when the program has output, or can take more input that
     /// waits for it.
     fn poll_fds(&self) -> Vec<PollFd<'_>>;
+
+    /// Returns its network device, if it has one.
+    fn device(&mut self) -> Option<&mut dyn NetworkDevice> {
+        None
+    }
 
     /// Polls a program that has not answered `init` for a listening socket, every [`LISTENER_POLL`].
     ///
@@ -168,7 +105,7 @@ pub enum ProgramOutput {
 }
 
 /// What only a node with a network device can do. It runs in real time.
-pub trait NetworkDevice: WallClockProgram {
+pub trait NetworkDevice {
     /// Returns the probe that checks whether the program is ready.
     fn readiness_probe(&mut self) -> &mut ReadinessProbe;
 

@@ -12,6 +12,7 @@
 mod cancellation;
 mod control;
 mod interruption;
+mod mailbox;
 mod memory;
 mod networked;
 mod placeholders;
@@ -19,16 +20,14 @@ mod waits;
 mod wall_clock;
 
 pub use cancellation::Cancellation;
-pub use control::{
-    DiskAnswer, HostControl, NetworkDevice, ProgramOutput, SteppedNetwork, SupervisorControl, WallClockProgram,
-};
+pub use control::{DiskAnswer, NetworkDevice, ProgramOutput, SteppedProcess, WallClockProgram};
 pub use interruption::{Interruption, SignalEffect};
+pub use mailbox::SupervisorMailbox;
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, ExitSlot, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup,
-    how_it_died,
+    CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
 };
 pub use placeholders::{Servers, fill_in_with_network};
 pub use splitbrain_core::base::placeholders::fill_in;
@@ -70,15 +69,6 @@ pub trait Host {
         None
     }
 
-    /// Queues the input of a later step, which [`send_ahead`](Self::send_ahead) sends. The next steps must get the
-    /// queued inputs in their order. Returns false if the node cannot have one more input ahead.
-    fn give_ahead(&mut self, _header: StepHeader, _input: StepInput<'_>) -> bool {
-        false
-    }
-
-    /// Sends the node its queued inputs, so that it may work on them while other nodes work.
-    fn send_ahead(&mut self) {}
-
     /// Returns a piece of the node's state, or `None` if the node does not show that part.
     ///
     /// # Errors
@@ -97,9 +87,14 @@ pub trait Host {
         Startup::Ready { agreement: None }
     }
 
-    /// Returns the operations that only its runtime has.
-    fn control(&mut self) -> HostControl<'_> {
-        HostControl::StepsOnly
+    /// Returns the node as a process that works in steps, if it is one.
+    fn stepped(&mut self) -> Option<&mut dyn SteppedProcess> {
+        None
+    }
+
+    /// Returns the node as a program in real time, if it is one.
+    fn real_time(&mut self) -> Option<&mut dyn WallClockProgram> {
+        None
     }
 
     /// Ends the node at once. It is dead when this returns.

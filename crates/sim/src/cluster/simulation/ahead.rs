@@ -98,8 +98,7 @@ impl SimulatedCluster {
                     continue;
                 }
                 let header = node.clock.show(self.now, node.steps + 1 + inputs.given);
-                let host = node.host.as_mut().expect("it runs");
-                if !host.give_ahead(header, StepInput::Input(input)) {
+                if !node.stepped().is_some_and(|process| process.give_ahead(header, StepInput::Input(input))) {
                     continue;
                 }
                 node.inputs_ahead += 1;
@@ -109,7 +108,7 @@ impl SimulatedCluster {
             self.ahead.events_to_skip = 0;
         }
         for name in seen.keys() {
-            if let Some(host) = self.nodes.get_mut(*name).and_then(|node| node.host.as_mut()) {
+            if let Some(host) = self.nodes.get_mut(*name).and_then(SimulatedNode::stepped) {
                 host.send_ahead();
             }
         }

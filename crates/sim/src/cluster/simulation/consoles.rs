@@ -102,10 +102,8 @@ impl SimulatedCluster {
         let spec = self.spec_of(name).filter(|spec| !spec.words_of(name.kind).is_empty());
         let kind = spec.map(|spec| spec.options.console);
         let node = self.node(name);
-        let log = node.host.as_mut().and_then(|host| {
-            let start = host.control().readiness_probe()?.log_start;
-            Some((host.process()?.log().to_owned(), start))
-        });
+        let start = node.probe().map(|probe| probe.log_start);
+        let log = node.process().map(|process| process.log().to_owned()).zip(start);
         node.console = kind.zip(log).map(|(kind, (path, offset))| NodeConsole::new(kind, path, offset, now));
         if self.has_terminal(name) {
             self.awaited_consoles.insert(name);
@@ -116,7 +114,7 @@ impl SimulatedCluster {
     pub(super) fn follow_console(&mut self, name: NodeName) -> Result<(), RunError> {
         let now = self.now;
         let node = self.node(name);
-        let status = node.control().sockets().map(|network| network.console_status());
+        let status = node.supervisor().map(|supervisor| supervisor.console_status);
         let Some((console, status)) = node.console.as_mut().zip(status) else { return Ok(()) };
         console.set_status(status, now);
         if console.kind == ConsoleKind::Terminal || console.awaited.is_some() {

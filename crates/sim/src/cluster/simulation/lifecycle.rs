@@ -78,7 +78,7 @@ impl SimulatedCluster {
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {
         let node = self.node(name);
-        let start = node.control().readiness_probe().map(|probe| probe.log_start);
+        let start = node.probe().map(|probe| probe.log_start);
         node.process().zip(start).map(|(process, start)| process.last_log_lines(start)).unwrap_or_default()
     }
 
@@ -238,7 +238,10 @@ impl SimulatedCluster {
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
         let number = self.numbers.control + 1;
-        if let Some(command) = self.node(name).control().sockets().map(|network| network.expect_command(number)) {
+        if self.capabilities(name).network
+            && let Some(supervisor) = self.node(name).supervisor()
+        {
+            let command = supervisor.expect_command(number);
             self.numbers.control = number;
             let errors_apart = errors == ErrorStream::Apart;
             let order = SupervisorOrder::Execute { number, words: words.to_vec(), errors_apart };
@@ -246,7 +249,7 @@ impl SimulatedCluster {
             return Ok(Some(command));
         }
         self.guess_signal_of_command(name, words);
-        let program = self.node(name).control().device();
+        let program = self.node(name).device();
         Ok(program.map(|program| program.start_command(words, errors)).transpose()?)
     }
 
@@ -269,7 +272,7 @@ impl SimulatedCluster {
     /// If the output cannot be read.
     pub fn result_of_command(&mut self, name: NodeName, command: NodeCommand) -> Result<CommandResult, RunError> {
         let (result, late_output) = command.result()?;
-        if let (Some(output), Some(program)) = (late_output, self.node(name).control().device()) {
+        if let (Some(output), Some(program)) = (late_output, self.node(name).device()) {
             program.keep_late_output(output);
         }
         Ok(result)
@@ -284,7 +287,7 @@ impl SimulatedCluster {
     /// Returns the last lines of a live node's standard error.
     #[must_use]
     pub fn last_log_lines(&mut self, name: NodeName) -> Vec<String> {
-        if let Some(program) = self.node(name).control().device() {
+        if let Some(program) = self.node(name).device() {
             program.log_late_output();
         }
         self.host(name).map(|host| host.last_stderr_lines()).unwrap_or_default()
@@ -442,7 +445,7 @@ impl SimulatedCluster {
     pub fn confirm_starts(&mut self) -> Result<Vec<NodeName>, RunError> {
         let mut silent = Vec::new();
         for name in self.unready_nodes() {
-            let Some(program) = self.node(name).control().real_time() else { continue };
+            let Some(program) = self.node(name).real_time() else { continue };
             if !program.confirm_start().map_err(|error| self.node_failure(name, error))? {
                 silent.push(name);
             }

@@ -51,7 +51,7 @@ impl SimulatedCluster {
     /// A program listens instead of reading `init`.
     pub fn poll_listeners(&mut self) -> Result<(), RunError> {
         for name in self.unready_nodes() {
-            let Some(program) = self.node(name).control().real_time() else { continue };
+            let Some(program) = self.node(name).real_time() else { continue };
             program.poll_listener().map_err(|error| self.node_failure(name, error))?;
         }
         Ok(())

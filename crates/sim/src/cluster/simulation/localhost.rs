@@ -20,15 +20,14 @@ impl SimulatedCluster {
     pub(super) fn send_port_changes(&mut self, name: NodeName) {
         if self.ports.has(name) {
             let changes = self.ports.take_unseen(name, self.now);
-            self.node(name).control().sockets().expect("it is supervised").queue_port_changes(changes);
+            self.node(name).supervisor().expect("it is supervised").foreign_ports.extend(changes);
         }
     }
 
     /// Records how the ports of a node have changed in its step.
     pub(super) fn note_port_changes(&mut self, name: NodeName) {
         if self.ports.has(name) {
-            let changes = self.node(name).control().sockets().expect("it is supervised").take_port_changes();
-            for change in changes {
+            for change in std::mem::take(&mut self.node(name).supervisor().expect("it is supervised").own_ports) {
                 self.ports.record(change, self.now);
             }
         }
@@ -44,7 +43,7 @@ impl SimulatedCluster {
         if death == Death::Refused {
             return Ok(Vec::new());
         }
-        let packets = self.node(name).control().sockets().expect("it is supervised").close_sockets();
+        let packets = self.node(name).stepped().expect("it is supervised").close_sockets();
         packets.map_err(|error| self.node_failure(name, error))
     }
 

@@ -200,7 +200,7 @@ impl SimulatedCluster {
         if let Payload::Packet(packet) = payload {
             self.count_step()?;
             self.note_packet(&message, PacketFate::Arrived)?;
-            if let Some(program) = self.node(to).control().device() {
+            if let Some(program) = self.node(to).device() {
                 program.take_packet(&packet.bytes);
             }
             return Ok(());

@@ -17,7 +17,9 @@ use crate::cluster::clock::NodeClock;
 use crate::cluster::console::NodeConsole;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
-use crate::cluster::hosts::{Host, HostControl, HostedProcess, ReadinessProbe};
+use crate::cluster::hosts::{
+    Host, HostedProcess, NetworkDevice, ReadinessProbe, SteppedProcess, SupervisorMailbox, WallClockProgram,
+};
 use crate::cluster::node_spec::ServerProgram;
 use crate::cluster::queue::EventKey;
 use crate::cluster::runtime::{Capabilities, Runtime};
@@ -146,9 +148,28 @@ impl SimulatedNode {
         self.runtime.capabilities()
     }
 
-    /// Returns the operations of the runtime. A dead node has none.
-    pub fn control(&mut self) -> HostControl<'_> {
-        self.host.as_mut().map_or(HostControl::StepsOnly, |host| host.control())
+    pub fn stepped(&mut self) -> Option<&mut dyn SteppedProcess> {
+        self.host.as_mut()?.stepped()
+    }
+
+    pub fn real_time(&mut self) -> Option<&mut dyn WallClockProgram> {
+        self.host.as_mut()?.real_time()
+    }
+
+    pub fn supervisor(&mut self) -> Option<&mut SupervisorMailbox> {
+        self.stepped()?.supervisor()
+    }
+
+    pub fn device(&mut self) -> Option<&mut dyn NetworkDevice> {
+        self.real_time()?.device()
+    }
+
+    /// Returns the readiness probe of a live node with a network.
+    pub fn probe(&mut self) -> Option<&mut ReadinessProbe> {
+        match self.runtime {
+            Runtime::TunDevice => Some(self.device()?.readiness_probe()),
+            _ => self.supervisor()?.readiness.as_mut(),
+        }
     }
 
     pub fn process(&self) -> Option<&dyn HostedProcess> {
@@ -157,7 +178,7 @@ impl SimulatedNode {
 
     /// Returns the readiness probe, if the program has conditions that are not met yet.
     pub fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
-        self.control().readiness_probe().filter(|probe| !probe.is_ready())
+        self.probe().filter(|probe| !probe.is_ready())
     }
 
     /// Returns whether the node is dead, or may die in its next step.

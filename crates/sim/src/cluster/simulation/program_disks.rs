@@ -86,16 +86,15 @@ impl SimulatedCluster {
 
     fn order_disk(&mut self, name: NodeName, order: &DiskOrder) -> Result<DiskAnswer, RunError> {
         self.record(Event::Node(name, NodeEvent::DiskOrdered(order)))?;
-        let answer =
-            self.node(name).control().supervisor().expect("a live node with this disk has one").order_disk(order);
+        let answer = self.node(name).stepped().expect("it is alive and supervised").order_disk(order);
         let answer = answer.map_err(|error| self.node_failure(name, error))?;
         answer.map_err(RunError::from)
     }
 
     /// Records the disk calls of the last step. Returns whether the power has failed in it.
     pub(super) fn note_disk_calls(&mut self, name: NodeName) -> Result<bool, RunError> {
-        let Some(supervisor) = self.node(name).control().supervisor() else { return Ok(false) };
-        let calls = supervisor.take_disk_calls();
+        let Some(supervisor) = self.node(name).supervisor() else { return Ok(false) };
+        let calls = std::mem::take(&mut supervisor.disk_calls);
         for call in &calls {
             self.record(Event::Node(name, NodeEvent::DiskCall(call)))?;
             let node = self.node(name);

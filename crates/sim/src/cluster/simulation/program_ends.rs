@@ -37,7 +37,7 @@ impl SimulatedCluster {
             self.order(name, &SupervisorOrder::Signal { number: signal as i32 })?;
             return Ok(true);
         }
-        Ok(node.control().device().map(|program| program.signal_program(signal)).is_some())
+        Ok(node.device().map(|program| program.signal_program(signal)).is_some())
     }
 
     /// Notes a command that seems to signal the program. In real time the master cannot see who sends a signal.
@@ -66,12 +66,12 @@ impl SimulatedCluster {
     pub fn has_stopped(&mut self, name: NodeName) -> bool {
         // In virtual time the supervisor reports the end of the program only then.
         !self.runs_program(name)
-            && self.node(name).control().device().is_none_or(|program| program.processes_of_program().is_empty())
+            && self.node(name).device().is_none_or(|program| program.processes_of_program().is_empty())
     }
 
     /// Takes note of the end of a program, if it has ended in the last step.
     pub(super) fn find_program_end(&mut self, name: NodeName) -> Result<(), RunError> {
-        match self.node(name).control().sockets().and_then(|network| network.take_program_end()) {
+        match self.node(name).supervisor().and_then(|supervisor| supervisor.program_end.take()) {
             Some(end) => self.note_program_end(name, &end),
             None => Ok(()),
         }

@@ -218,9 +218,9 @@ impl SimulatedCluster {
     fn note_observations(&mut self, name: NodeName) -> Vec<Stall> {
         let node = self.node(name);
         let incarnation = node.incarnation;
-        let Some(supervisor) = node.control().supervisor() else { return Vec::new() };
+        let Some(supervisor) = node.supervisor() else { return Vec::new() };
         let mut stalls = Vec::new();
-        for observation in supervisor.take_observations() {
+        for observation in std::mem::take(&mut supervisor.observations) {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
                 Observation::Assertion(report) => self.assertions.note(name, self.now, report),

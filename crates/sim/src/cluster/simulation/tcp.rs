@@ -39,7 +39,7 @@ impl SimulatedCluster {
     /// Queues a RST, which arrives without delay.
     pub(super) fn inject_reset(&mut self, InjectedReset { link, port, packet }: InjectedReset) -> Result<(), RunError> {
         let kind = format!("tcp:{port}");
-        let (number, payload) = match self.node(link.1).control().device() {
+        let (number, payload) = match self.node(link.1).device() {
             Some(device) => (0, Payload::packet(device.frame(&kind, &packet))),
             None => (self.next_message_number(), Payload::text(&kind, &packet_body(&kind, &packet))),
         };

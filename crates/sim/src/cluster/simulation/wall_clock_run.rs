@@ -84,7 +84,7 @@ impl WallClockRun {
             self.readable_programs.extend(others);
         }
         while let Some(name) = self.readable_programs.pop_front() {
-            let Some(program) = nodes.get_mut(name).and_then(|node| node.control().real_time()) else { continue };
+            let Some(program) = nodes.get_mut(name).and_then(|node| node.real_time()) else { continue };
             if let Some(output) = program.read_output().transpose() {
                 self.reads_since_full_scan += 1;
                 self.readable_programs.push_back(name);
@@ -98,7 +98,7 @@ impl WallClockRun {
     /// `until`. Returns whether that time was reached.
     pub fn wait(&mut self, nodes: &mut NodeMap<SimulatedNode>, until: Time) -> bool {
         let wake = until.min(self.next_probe);
-        let programs = nodes.iter_mut().filter_map(|(name, node)| Some((name, node.control().real_time()?)));
+        let programs = nodes.iter_mut().filter_map(|(name, node)| Some((name, node.real_time()?)));
         let (names, mut pipes): (Vec<_>, Vec<_>) =
             programs.flat_map(|(name, program)| program.poll_fds().into_iter().map(move |pipe| (name, pipe))).unzip();
         let is_over = self.clock.wait(&mut pipes, wake) && wake == until;

@@ -67,7 +67,7 @@ impl SimulatedCluster {
     fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
         match &payload {
             Payload::Packet(packet) if self.switch.picks_messages(link) => {
-                let device = self.node(link.0).control().device();
+                let device = self.node(link.0).device();
                 let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.segment(packet));
                 for part in parts {
                     self.send(link, 0, Payload::packet(part))?;

@@ -1,0 +1,51 @@
+//! What all nodes of a run are started with, and what the next run inherits.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
+
+use splitbrain_sim::cluster::{Interruption, Runtime};
+
+use crate::file_times::FileTimesJournal;
+use crate::idle::IdleNodes;
+use crate::shims::ShimFiles;
+
+/// The settings of successive runs. Clones share what these learn about programs and the host.
+#[derive(Clone, Default)]
+pub(super) struct LaunchContext {
+    /// The program `master`.
+    pub executable: PathBuf,
+    pub step_limit: Duration,
+    pub interruption: Interruption,
+    pub time_mode: TimeMode,
+    /// The name of the bug that built-in servers have.
+    pub planted_bug: Option<&'static str>,
+    /// The number of this thread, if several threads execute runs at the same time.
+    pub worker: Option<usize>,
+    pub shims: Rc<ShimFiles>,
+    pub file_times: Rc<FileTimesJournal>,
+    /// The runtime of each program that has started, by its command line in the script.
+    pub runtimes: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
+    /// The warnings about features that this host lacks. Later runs reuse a fallback without probing again.
+    pub fallbacks: Rc<RefCell<BTreeSet<String>>>,
+    /// Why programs with a network cannot run in virtual time here, once that was probed: `None` if they can.
+    pub supervisor_refusal: Rc<OnceCell<Option<String>>>,
+    /// The processes that earlier runs have left for the next one, if runs follow each other.
+    pub idle: Option<Rc<IdleNodes>>,
+}
+
+/// How time passes in a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TimeMode {
+    /// Virtual time, until a program starts that cannot run in it. From then on the wall clock.
+    #[default]
+    Auto,
+    /// Virtual time only. A program that cannot run in it fails the run.
+    Virtual,
+    /// The wall clock from the beginning.
+    Wall,
+    /// Like `Auto`, where no process may trace others: only programs with a shim run in virtual time.
+    Shims,
+}
