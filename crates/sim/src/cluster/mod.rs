@@ -41,6 +41,6 @@ pub use replay::{
 pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
 pub use simulation::{
-    Assertions, ClusterSettings, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm,
-    NodeExit, OperationId, SimulatedCluster, StartConfig, WatchId,
+    Assertions, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm, NodeExit,
+    OperationId, SimulatedCluster, StartConfig, WatchId,
 };

@@ -158,6 +158,12 @@ pub enum ServerProgram {
     User(Rc<NodeSpec>),
 }
 
+impl Default for ServerProgram {
+    fn default() -> Self {
+        Self::Protocol(&PROTOCOLS[0])
+    }
+}
+
 impl ServerProgram {
     /// Returns the specification of a user's program.
     #[must_use]

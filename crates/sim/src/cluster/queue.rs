@@ -294,14 +294,12 @@ impl EventQueue {
     /// Removes the deferred events of a node that has died. Returns the messages among them, which are lost.
     pub fn take_deferred_messages(&mut self, node: NodeName) -> Vec<MessageDue> {
         let deferred = self.deferred.remove(&node).unwrap_or_default();
-        let messages = deferred.into_iter().filter_map(|event| match event {
-            QueuedEvent::Message(message) => Some(message),
-            QueuedEvent::Disk(..)
-            | QueuedEvent::Timer(_)
-            | QueuedEvent::Control(..)
-            | QueuedEvent::Retransmission(..) => None,
-        });
-        let messages: Vec<_> = messages.collect();
+        let mut messages = Vec::new();
+        for event in deferred {
+            if let QueuedEvent::Message(message) = event {
+                messages.push(message);
+            }
+        }
         self.messages -= messages.len() as u64;
         messages
     }

@@ -18,8 +18,8 @@ use splitbrain_core::wire::control::{Init, Revision};
 use splitbrain_core::wire::disk::{DiskOutput, FileName};
 use splitbrain_core::wire::envelope::{LineToNode, StepHeader, kind_of};
 use splitbrain_core::wire::program_disk::{DiskOrder, DiskSetup};
+use splitbrain_protocols::Protocol;
 use splitbrain_protocols::node::{self, NodeOutput, StepInput, StepOutput};
-use splitbrain_protocols::{PROTOCOLS, Protocol};
 
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, Spawner, take_step};
@@ -235,7 +235,8 @@ fn replay_run(
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
-            let node = nodes.entry(name).or_insert_with(|| ReplayedNode::new(spawner.files(name)));
+            let new = || ReplayedNode { files: spawner.files(name), ..ReplayedNode::default() };
+            let node = nodes.entry(name).or_insert_with(new);
             // A user program must get the very line that it got in the run.
             node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
             node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
@@ -318,7 +319,7 @@ fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn 
         (_, Some(words)) => Some(ServerProgram::User(NodeSpec { words, ..NodeSpec::default() }.into())),
         (Some(name), None) => spawner.protocol_named(&name).map(ServerProgram::Protocol),
         // The node is a client. Clients do not depend on the protocol of the servers.
-        (None, None) => Some(ServerProgram::Protocol(&PROTOCOLS[0])),
+        (None, None) => Some(ServerProgram::default()),
     }
 }
 
@@ -339,6 +340,7 @@ fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) 
 }
 
 /// A node of a run, and its files.
+#[derive(Default)]
 struct ReplayedNode {
     files: NodeFiles,
     /// The program of a node that was started and has not taken a step yet.
@@ -389,22 +391,6 @@ impl ReplayStop {
 }
 
 impl ReplayedNode {
-    fn new(files: NodeFiles) -> Self {
-        Self {
-            files,
-            program: None,
-            revision: Revision::default(),
-            is_revision_assumed: false,
-            host: None,
-            disk: None,
-            steps: 0,
-            has_run: false,
-            is_in_real_time: false,
-            renames: Vec::new(),
-            output: StepOutput::default(),
-        }
-    }
-
     /// Returns whether the node's program was started and has never taken a step, as one with sockets in real time.
     fn takes_no_steps(&self) -> bool {
         !self.has_run && matches!(self.program, Some(ServerProgram::User(_)))

@@ -4,9 +4,10 @@
 //! generated from it. Deliberately missing: the choice of a runtime, which is up to the spawner.
 
 /// How a node runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Runtime {
     /// A state machine inside the master.
+    #[default]
     InMemory,
     /// A process that speaks the node protocol itself.
     Lockstep,

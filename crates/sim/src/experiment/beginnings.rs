@@ -6,7 +6,7 @@ use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::wording::CommandFailure;
 
 use crate::cluster::{ReadinessSigns, RunError};
-use crate::experiment::execution::advance;
+use crate::experiment::execution::advance_or_idle;
 use crate::experiment::state::Experiment;
 
 /// Lets time pass until newly started servers are ready, if `run` says how they show it: with `port` they listen at
@@ -35,7 +35,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
-            let waits = experiment.cluster.interruption().waits();
+            let waits = experiment.cluster.interruption.waits();
             awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
         }
         // In virtual time the limit is reached at once.
@@ -46,11 +46,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
             }
             until = until.min(next_poll);
         }
-        if advance(experiment, until)? {
-            continue;
-        }
-        experiment.cluster.advance_time(until)?;
-        if until < deadline {
+        if advance_or_idle(experiment, until)? || until < deadline {
             continue;
         }
         if experiment.cluster.readiness(node).is_none() {

@@ -140,7 +140,7 @@ pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
 /// Returns the servers, and then the clients, that a script joins.
 #[must_use]
 pub fn joined_nodes(statements: &[Statement]) -> Vec<NodeName> {
-    let mut settings = Settings::new(None, None);
+    let mut settings = Settings::default();
     for statement in statements {
         statement.action.prepare(&mut settings);
     }

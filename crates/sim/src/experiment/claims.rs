@@ -128,9 +128,7 @@ pub fn claim_holds(
 /// Returns the servers that a claim is about: those that it names, or all that can show their state now.
 fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
     let cluster = &experiment.cluster;
-    let is_running = |server: &NodeName| {
-        cluster.is_alive(*server) && !cluster.is_paused(*server) && !cluster.capabilities(*server).network
-    };
+    let is_running = |server: &NodeName| cluster.is_running(*server) && !cluster.capabilities(*server).network;
     named.map_or_else(|| experiment.servers.iter().copied().filter(is_running).collect(), <[_]>::to_vec)
 }
 

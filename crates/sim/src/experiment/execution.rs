@@ -25,16 +25,16 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     let can_fail = statement.command.is_check || statement.command.must_succeed;
     experiment.reports.judgments += u64::from(can_fail && !facts.may_lack_evidence);
     restore_connections(experiment)?;
-    let unused = experiment.cluster.switch().take_unused_faults();
+    let unused = experiment.cluster.switch.registry.take_unused();
     experiment.warn_of_unused(unused)
 }
 
 /// Restores broken connections whose links are no longer cut. This runs after every command, because several commands
 /// restore links.
 pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> {
-    for (client, server) in experiment.client_links.broken() {
-        if !experiment.cluster.switch().is_cut_either_way(client, server) {
-            experiment.client_links.restore(client, server);
+    for (client, server) in experiment.client_links.broken.clone() {
+        if !experiment.cluster.switch.is_cut_either_way(client, server) {
+            experiment.client_links.broken.remove(&(client, server));
             experiment.send_servers(client)?;
         }
     }
@@ -63,11 +63,20 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
     Ok(react(experiment)? || happened)
 }
 
+/// Does what [`advance`] does, and moves time to `until` if there was nothing to run.
+pub fn advance_or_idle(experiment: &mut Experiment, until: Time) -> Result<bool, RunError> {
+    let has_run = advance(experiment, until)?;
+    if !has_run {
+        experiment.cluster.advance_time(until)?;
+    }
+    Ok(has_run)
+}
+
 /// Ends a cancelled command when time is about to pass. No node has an input ahead then, and the cluster is as a `wait`
 /// until this instant would leave it.
 fn check_not_cancelled(cluster: &SimulatedCluster, until: Time) -> Result<(), RunError> {
     let is_between_instants = || until > cluster.now() && !cluster.has_events_until(cluster.now());
-    let cancellation = cluster.interruption().cancellation();
+    let cancellation = cluster.interruption.cancellation();
     if cancellation.is_requested() && is_between_instants() && cancellation.notice() {
         return Err(RunError::Cancelled);
     }
@@ -177,7 +186,7 @@ pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
 /// with the nodes. Failed assertions are reported first, because they may explain an exit.
 pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.report_cluster_gaps()?;
-    for failure in experiment.cluster.assertions.take_failures() {
+    for failure in std::mem::take(&mut experiment.cluster.assertions.unreported_failures) {
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
         experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
     }
@@ -233,9 +242,7 @@ pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
             ConsoleWait::Over => return Ok(()),
             ConsoleWait::Unread(node) => experiment.warn(&RunWarning::InputUnread(node, limits::CONSOLE_READ))?,
             ConsoleWait::Until(until) => {
-                if !advance(experiment, until)? {
-                    experiment.cluster.advance_time(until)?;
-                }
+                advance_or_idle(experiment, until)?;
             }
         }
     }
@@ -270,7 +277,7 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
     let mut were_any = false;
     // A triggered command may trigger others at the same instant.
     loop {
-        let seen = experiment.cluster.watches.take_triggered();
+        let seen = std::mem::take(&mut experiment.cluster.watches.triggered);
         if seen.is_empty() {
             return Ok(were_any);
         }

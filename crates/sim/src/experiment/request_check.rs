@@ -36,7 +36,7 @@ impl Default for RequestCheck {
 impl RequestCheck {
     /// Notes the program that a line chooses, and the nodes that it starts.
     pub fn note(&mut self, statement: &Statement) {
-        let mut joined = Settings::new(None, None);
+        let mut joined = Settings::default();
         for one in statement.and_nested() {
             if let Some(spec) = one.action.node_spec() {
                 self.next = spec.request_kinds();

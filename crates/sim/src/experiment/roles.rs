@@ -92,7 +92,7 @@ pub fn resolve_targets(
 
 /// Returns all servers, in the random order of this execution of a command.
 fn draw_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
-    let draw = Draw::of(experiment.cluster.seed()).named("cast").named(&command);
+    let draw = Draw::of(experiment.cluster.seed).named("cast").named(&command);
     let count = experiment.repetitions.draws.entry(command).or_default();
     *count += 1;
     let draw = draw.numbered(*count);

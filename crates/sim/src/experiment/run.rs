@@ -13,9 +13,7 @@ use splitbrain_core::wording::{NoEffect, RunWarning};
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::{Diagnostic, Nested, Phase, WhenCondition};
 
-use crate::cluster::{
-    ClusterSettings, Interruption, MessageStorm, Quoted, RunError, ServerProgram, SimulatedCluster, Spawner,
-};
+use crate::cluster::{Interruption, MessageStorm, Quoted, RunError, ServerProgram, SimulatedCluster, Spawner};
 use crate::experiment::check::{check_arguments, check_command, needs_leader};
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::concurrency::{end_operations, run_block};
@@ -237,10 +235,8 @@ impl Runner {
             OutputForm::Plain => trace.add(PlainOutput::new(out, snapshots)),
             OutputForm::Transcript => trace.add(Transcript::new(out, snapshots)),
         }
-        let seed_or_default = seed.unwrap_or(DEFAULT_SEED);
-        let cluster = SimulatedCluster::new(ClusterSettings { seed: seed_or_default, spawner, trace, interruption });
-        let mut experiment = Experiment::new(cluster, Settings::new(seed, protocol));
-        experiment.gaps = gaps;
+        let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
+        let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
         Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
     }
 
@@ -251,7 +247,7 @@ impl Runner {
 
     /// Adds an observer of the trace.
     pub fn add_observer(&mut self, observer: impl Observer + 'static) {
-        self.experiment.cluster.add_observer(observer);
+        self.experiment.cluster.trace.add(observer);
     }
 
     /// Collects what must be known before the first command runs: the members, and the largest delay, from which
@@ -262,9 +258,7 @@ impl Runner {
         }
         let Experiment { evidence, settings, cluster, .. } = &mut self.experiment;
         cluster.may_have_disks = settings.wants_disks;
-        for crash in settings.crashes_at_calls.drain(..) {
-            cluster.expect_crash_at_call(crash);
-        }
+        cluster.crashes_at_calls.append(&mut settings.crashes_at_calls);
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
         if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
@@ -303,7 +297,7 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue.
     pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
-        let (interruption, begin) = (self.cluster().interruption().clone(), self.cluster().now());
+        let (interruption, begin) = (self.cluster().interruption.clone(), self.cluster().now());
         interruption.waits().reset_notice_delay();
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
@@ -349,7 +343,7 @@ impl Runner {
         } else {
             self.experiment.begin_command(statement)?;
         }
-        let _wait = self.cluster().interruption().begin_wait(|| {
+        let _wait = self.cluster().interruption.begin_wait(|| {
             format!(
                 "`{}` ({}:{})",
                 Quoted::new(statement.canonical().as_bytes()),
@@ -444,10 +438,10 @@ impl Runner {
             return Ok(());
         }
         let (joined, members) = (&self.experiment.servers, self.experiment.members());
-        if self.experiment.consistency() == Consistency::Eventual || joined.len() * 2 > members.len() {
-            return Ok(());
-        }
-        if members.is_empty() {
+        if self.experiment.consistency() == Consistency::Eventual
+            || members.is_empty()
+            || joined.len() * 2 > members.len()
+        {
             return Ok(());
         }
         let later: Vec<_> = members.iter().filter(|member| !joined.contains(member)).copied().collect();
@@ -461,7 +455,7 @@ impl Runner {
     /// If the run cannot continue, or if a user's program had died unnoticed or did not exit as it should.
     pub fn end(&mut self) -> Result<(), RunError> {
         let experiment = &mut self.experiment;
-        let _wait = experiment.cluster.interruption().begin_wait(|| match &experiment.workloads.running {
+        let _wait = experiment.cluster.interruption.begin_wait(|| match &experiment.workloads.running {
             Some(run) => {
                 format!("the workload {}: requests until {} s, final requests, check", run.kind.name, run.until)
             }
@@ -519,9 +513,9 @@ impl Runner {
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,
-            storm: self.cluster().conduct().storm().cloned(),
+            storm: self.cluster().conduct.storm.clone(),
             gaps: self.gaps().to_vec(),
-            server_messages: self.cluster().server_messages(),
+            server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
             uses_real_time: self.cluster().goes_by_wall_clock(),
@@ -571,7 +565,7 @@ impl Runner {
         let cluster = &self.experiment.cluster;
         let hint = match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
-                cluster.flood().or_else(|| cluster.conduct().storm().map(MessageStorm::with_hint))
+                cluster.flood().or_else(|| cluster.conduct.storm.as_ref().map(MessageStorm::with_hint))
             }
             RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
             RunError::System(_) => None,
@@ -597,7 +591,9 @@ impl Runner {
     /// if there are none.
     #[must_use]
     pub fn unanswered(&self) -> Option<UnansweredOperations> {
-        self.experiment.unanswered(&self.script_name)
+        let lines = &self.experiment.reports.unanswered;
+        let first = format!("{}:{}", self.script_name, lines.iter().min()?);
+        Some(UnansweredOperations { count: lines.len() as u64, first })
     }
 
     /// Returns the consistency that servers promise to clients, unless a command has checked the answers or the script
@@ -692,7 +688,7 @@ impl Runner {
     /// Returns what the run could not test so far.
     #[must_use]
     pub fn gaps(&self) -> &[Gap] {
-        self.experiment.gaps.listed()
+        &self.experiment.gaps.listed
     }
 
     /// Forgets all gaps but the first `count`, because their command will not be in the script.

@@ -38,16 +38,17 @@ use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
 use splitbrain_core::wire::control::{Control, Timeouts};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_protocols::Consistency;
 use splitbrain_script::WhenCondition;
 
 use crate::cluster::{RequestKinds, RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
 use crate::experiment::command::Statement;
 use crate::experiment::state::compared_outputs::ComparedOutputs;
 use crate::experiment::state::reports::Reports;
-use crate::network::{FaultCommand, FaultId};
+use crate::network::FaultId;
 
 /// A run in progress.
+#[derive(Default)]
 pub struct Experiment {
     pub cluster: SimulatedCluster,
     pub settings: Settings,
@@ -108,28 +109,8 @@ pub struct Repetitions {
 
 impl Experiment {
     /// Creates a run on `cluster` that has not begun.
-    pub fn new(cluster: SimulatedCluster, settings: Settings) -> Self {
-        Self {
-            cluster,
-            settings,
-            servers: BTreeSet::new(),
-            client_links: ClientLinks::default(),
-            operations: PendingOperations::default(),
-            node_commands: NodeCommands::default(),
-            workloads: Workloads::default(),
-            conditions: BTreeMap::new(),
-            held_exits: Vec::new(),
-            compared_outputs: None,
-            block: None,
-            fault_periods: FaultPeriods::default(),
-            repetitions: Repetitions::default(),
-            evidence: None,
-            reports: Reports::default(),
-            gaps: GapLog::default(),
-            hints: Hints::default(),
-            checks_disk_option: false,
-            has_begun: false,
-        }
+    pub fn new(cluster: SimulatedCluster, settings: Settings, gaps: GapLog) -> Self {
+        Self { cluster, settings, gaps, ..Self::default() }
     }
 
     /// Records the seed in the trace, once. The seed cannot be changed afterwards.
@@ -137,7 +118,7 @@ impl Experiment {
         if std::mem::replace(&mut self.has_begun, true) {
             Ok(())
         } else {
-            self.cluster.record(Event::Begun { seed: self.cluster.seed() })
+            self.cluster.record(Event::Begun { seed: self.cluster.seed })
         }
     }
 
@@ -153,11 +134,6 @@ impl Experiment {
     /// Sets the seed that the script chooses, unless the command line has one.
     pub fn set_seed(&mut self, seed: u64) {
         self.cluster.set_seed(self.settings.chosen_seed.unwrap_or(seed));
-    }
-
-    /// Sets the protocols that the script lists, unless the command line has one.
-    pub fn set_protocols(&mut self, listed: &[&'static Protocol]) {
-        self.settings.set_protocols(listed);
     }
 }
 
@@ -249,7 +225,7 @@ impl Experiment {
         let was_virtual = !self.cluster.goes_by_wall_clock();
         let started = self.cluster.start(node, program, &config);
         // A fallback may explain why the start has failed.
-        self.report_gaps(self.cluster.host_fallbacks())?;
+        self.report_gaps(self.cluster.spawner.fallbacks())?;
         started?;
         // For a program with a network, real time was either chosen or reported as a fallback above.
         if was_virtual && program.networked().is_none() && self.cluster.goes_by_wall_clock() {
@@ -325,7 +301,6 @@ impl Experiment {
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let (line, text) = (statement.place.line, statement.canonical());
-        let seed = self.cluster.seed();
-        self.cluster.switch().register(seed, FaultCommand { line, name: statement.typed_name, text: &text })
+        self.cluster.switch.registry.register(self.cluster.seed, line, statement.typed_name, &text)
     }
 }

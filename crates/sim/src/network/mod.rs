@@ -28,5 +28,5 @@ pub use open_connections::{InjectedReset, OpenConnections};
 pub use orphans::{MachineAnswer, OrphanedConnections};
 pub use partition::Partition;
 pub use port_table::PortTable;
-pub use registry::{FaultCommand, FaultId};
-pub use switch::{LinkCut, Switch};
+pub use registry::FaultId;
+pub use switch::Switch;

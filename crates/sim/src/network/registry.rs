@@ -16,48 +16,16 @@ pub struct FaultId {
     /// The position of the command among all that were registered, from 1.
     number: u64,
     /// The line of the command in the script.
-    line: usize,
-    /// The name of the command as typed.
-    command: &'static str,
-    draw: Draw,
-}
-
-impl FaultId {
-    /// Returns the line of the command in the script.
-    #[must_use]
-    pub fn line(&self) -> usize {
-        self.line
-    }
-
-    /// Returns the name of the command as typed.
-    #[must_use]
-    pub fn command(&self) -> &'static str {
-        self.command
-    }
-
-    /// Returns the key of the draws that the command makes: the seed, its canonical text, and how often the same text
-    /// came before.
-    #[must_use]
-    pub fn draw(&self) -> Draw {
-        self.draw
-    }
-}
-
-/// A command of the script that orders a fault.
-#[derive(Clone, Copy, Debug)]
-pub struct FaultCommand<'a> {
-    /// The line of the command in the script.
     pub line: usize,
     /// The name of the command as typed.
-    pub name: &'static str,
-    /// The canonical text of the command. It must not depend on how the script names a node: otherwise `delay s0 s1`
-    /// and `delay 0 1` would draw differently.
-    pub text: &'a str,
+    pub command: &'static str,
+    /// The key of its random draws: the seed, its canonical text, and how often the same text came before.
+    pub draw: Draw,
 }
 
 /// The number of all commands so far, and the effects of those whose faults are in force.
 #[derive(Clone, Debug, Default)]
-pub(super) struct FaultRegistry {
+pub(crate) struct FaultRegistry {
     /// How often each command was executed, by its canonical text.
     occurrences: BTreeMap<String, u64>,
     /// The number of commands so far.
@@ -88,13 +56,14 @@ struct FaultEffects {
 }
 
 impl FaultRegistry {
-    /// Registers a command that is executed now.
-    pub fn register(&mut self, seed: u64, command: FaultCommand<'_>) -> FaultId {
-        let occurrence = self.occurrences.entry(command.text.to_owned()).or_default();
+    /// Registers a command that is executed now. Its canonical `text` must not depend on how the script names a node:
+    /// otherwise `delay s0 s1` and `delay 0 1` would draw differently.
+    pub fn register(&mut self, seed: u64, line: usize, command: &'static str, text: &str) -> FaultId {
+        let occurrence = self.occurrences.entry(text.to_owned()).or_default();
         *occurrence += 1;
         self.given += 1;
-        let draw = Draw::of(seed).named(command.text).numbered(*occurrence);
-        FaultId { number: self.given, line: command.line, command: command.name, draw }
+        let draw = Draw::of(seed).named(text).numbered(*occurrence);
+        FaultId { number: self.given, line, command, draw }
     }
 
     /// Records that a command's fault is in force on one more link, for messages of this type, or of all types.

@@ -5,20 +5,19 @@
 //! the number of the message: so one more message on a link changes no draw on another.
 
 use splitbrain_core::base::{NodeMap, NodeName};
-use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
-use splitbrain_core::trace::FaultChange;
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
 
 use crate::network::link::{FaultKind, Link, LinkEnds, both_ways, is_between_clients};
-use crate::network::registry::{FaultCommand, FaultId, FaultRegistry};
+use crate::network::registry::{FaultId, FaultRegistry};
 
 /// All links between nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Switch {
     pub(super) links: Links,
-    pub(super) registry: FaultRegistry,
+    pub(crate) registry: FaultRegistry,
     /// The partition in force. It is kept even if it cuts no link now, since it may cut those of servers that join
     /// later.
-    partition: Option<FaultId>,
+    pub(crate) partition: Option<FaultId>,
     /// Whether a fault may have been set or cleared since the last [`Switch::take_change`].
     has_changed: bool,
 }
@@ -49,53 +48,11 @@ impl Links {
     }
 }
 
-/// A cut of a link.
-#[derive(Clone, Copy, Debug)]
-pub struct LinkCut {
-    /// The command that cuts the link.
-    pub id: FaultId,
-    /// The layer of the cut: between two nodes, or by a partition.
-    pub layer: CutLayer,
-    /// The number of messages in flight or held that the cut stops.
-    pub stopped: u64,
-}
-
-/// Commands and their effects.
-impl Switch {
-    /// Registers a command of the script that is executed now and may put faults in force.
-    pub fn register(&mut self, seed: u64, command: FaultCommand<'_>) -> FaultId {
-        self.registry.register(seed, command)
-    }
-
-    /// Records an effect of a command apart from messages, so that there is no warning that it did nothing. Also for a
-    /// command that has a warning of its own already.
-    pub fn note_effect(&mut self, id: FaultId) {
-        self.registry.note_effect(id);
-    }
-
-    /// Returns whether a fault of this command is in force on any link.
-    #[must_use]
-    pub fn is_in_force(&self, id: FaultId) -> bool {
-        self.registry.is_in_force(id)
-    }
-
-    /// Returns the warnings about faults that are over and had no effect. Each warning is returned once.
-    pub fn take_unused_faults(&mut self) -> Vec<UnusedFault> {
-        self.registry.take_unused()
-    }
-
-    /// Returns the warnings about faults that are in force and have had no effect so far.
-    #[must_use]
-    pub fn unused_faults(&self) -> Vec<UnusedFault> {
-        self.registry.unused_so_far()
-    }
-}
-
 /// Cuts.
 impl Switch {
     /// Cuts one direction in one layer. Returns whether it was open in that layer. An earlier cut between the two nodes
-    /// stays in force, and keeps its command.
-    pub fn cut(&mut self, ends: LinkEnds, LinkCut { id, layer, stopped }: LinkCut) -> bool {
+    /// stays in force, and keeps its command. `stopped` is the number of messages in flight or held that the cut stops.
+    pub fn cut(&mut self, ends: LinkEnds, id: FaultId, layer: CutLayer, stopped: u64) -> bool {
         self.has_changed = true;
         let link = self.links.get_or_default(ends);
         let was_open = !link.is_cut_by(layer);
@@ -103,7 +60,7 @@ impl Switch {
         // partition is in force and counts their effects.
         if was_open || layer == CutLayer::Partition {
             let rule = FaultRule { fault: LinkFault::Cut(layer), filter: MessageFilter::everything() };
-            link.set(id, ends, &rule, id.draw(), &mut self.registry);
+            link.set(id, ends, &rule, id.draw, &mut self.registry);
             link.begin_epoch(stopped, &mut self.registry);
         }
         was_open
@@ -144,12 +101,6 @@ impl Switch {
         }
     }
 
-    /// Returns the command of the partition in force.
-    #[must_use]
-    pub fn partition(&self) -> Option<FaultId> {
-        self.partition
-    }
-
     /// Returns whether the partition in force separates this node from a server.
     #[must_use]
     pub fn is_partitioned(&self, node: NodeName) -> bool {
@@ -165,7 +116,7 @@ impl Switch {
     pub fn set_fault(&mut self, ends: LinkEnds, id: FaultId, rule: &FaultRule) -> bool {
         let (from, to) = ends;
         self.has_changed = true;
-        let draw_key = id.draw().named(&format!("{from}->{to}"));
+        let draw_key = id.draw.named(&format!("{from}->{to}"));
         self.links.get_or_default(ends).set(id, ends, rule, draw_key, &mut self.registry)
     }
 
@@ -223,16 +174,6 @@ impl Switch {
     /// Returns the faults of each link in their order of precedence. Links that have only carried messages have none.
     pub fn status(&self) -> impl Iterator<Item = (LinkEnds, Vec<FaultRule>)> {
         self.links.iter().map(|(ends, link)| (ends, link.status()))
-    }
-
-    /// Lets the switch collect the changes for [`Switch::take_fault_changes`] from now on.
-    pub fn collect_fault_changes(&mut self) {
-        self.registry.collect_changes();
-    }
-
-    /// Returns on which links faults have begun or were cleared since the last call.
-    pub fn take_fault_changes(&mut self) -> Vec<FaultChange> {
-        self.registry.take_changes()
     }
 
     /// Returns whether a fault may have been set or cleared since the last call.

@@ -22,7 +22,7 @@ const MAX_READ_BYTES: u64 = 16 * limits::CONSOLE_BYTES as u64;
 const MAX_PARTIAL_LINE_BYTES: usize = 1 << 12;
 
 /// The console of one incarnation of a program.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct NodeConsole {
     pub kind: ConsoleKind,
     pub output: ConsoleOutput,
@@ -62,21 +62,9 @@ pub enum ResponseCause {
 impl NodeConsole {
     /// Returns the console of a program whose output starts at `offset` in the log.
     pub fn new(kind: ConsoleKind, path: PathBuf, offset: u64, now: Time) -> Self {
-        Self {
-            kind,
-            output: ConsoleOutput::default(),
-            status: ConsoleStatus::default(),
-            awaited: (kind == ConsoleKind::Terminal)
-                .then_some(AwaitedResponse { since: now, cause: ResponseCause::Start }),
-            last_activity: now,
-            has_skipped_output: false,
-            path,
-            log: None,
-            offset,
-            decoder: TerminalDecoder::default(),
-            partial_line: String::new(),
-            has_shown_prompt: false,
-        }
+        let start = AwaitedResponse { since: now, cause: ResponseCause::Start };
+        let awaited = if kind == ConsoleKind::Terminal { Some(start) } else { None };
+        Self { kind, awaited, last_activity: now, path, offset, ..Self::default() }
     }
 
     /// Reads what the program has printed since the last call. Returns the new lines of a terminal.

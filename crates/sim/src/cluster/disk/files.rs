@@ -22,6 +22,12 @@ pub enum NodeFiles {
     Memory(MemoryFolder),
 }
 
+impl Default for NodeFiles {
+    fn default() -> Self {
+        Self::Memory(MemoryFolder::default())
+    }
+}
+
 impl NodeFiles {
     /// Checks that there are no files yet.
     ///

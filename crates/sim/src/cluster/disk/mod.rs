@@ -35,9 +35,9 @@ use crate::cluster::disk::faults::DiskFaults;
 use crate::cluster::disk::length::FileLength;
 
 /// The disk of a node, with its faults.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct NodeDisk {
-    files: NodeFiles,
+    pub files: NodeFiles,
     /// The directory of a program with sockets, which reports no writes. The master changes it only for `wipe` and `flip`.
     unreported_files: Option<NodeFiles>,
     /// What is known of a supervised program's disk.
@@ -50,10 +50,10 @@ pub struct NodeDisk {
     /// off, so that their messages are reported as unsent.
     delayed: VecDeque<DelayedEffect>,
     /// Whether a fault has removed synced data, or prevented a sync.
-    is_damaged: bool,
+    pub is_damaged: bool,
     /// Whether a fault has removed a part of the data, or prevented a part from getting to the disk. The server cannot
     /// notice that, other than an empty disk.
-    has_gaps: bool,
+    pub has_gaps: bool,
 }
 
 /// The reason why an operation on a disk fails.
@@ -88,32 +88,9 @@ impl NodeDisk {
     ///
     /// # Errors
     /// If there are files already, which another run has left.
-    pub fn new(files: NodeFiles) -> Result<Self, SystemError> {
+    pub fn new(files: NodeFiles, unreported_files: Option<NodeFiles>) -> Result<Self, SystemError> {
         files.check_empty()?;
-        let (lengths, faults) = (BTreeMap::new(), DiskFaults::default());
-        Ok(Self {
-            files,
-            unreported_files: None,
-            program: ProgramDisk::default(),
-            lengths,
-            faults,
-            busy_until: Time(0),
-            delayed: VecDeque::new(),
-            is_damaged: false,
-            has_gaps: false,
-        })
-    }
-
-    /// Adds a directory whose writes the node does not report.
-    #[must_use]
-    pub fn with_unreported_files(self, unreported_files: Option<NodeFiles>) -> Self {
-        Self { unreported_files, ..self }
-    }
-
-    /// Returns the location of the files.
-    #[must_use]
-    pub fn files(&self) -> &NodeFiles {
-        &self.files
+        Ok(Self { files, unreported_files, ..Self::default() })
     }
 
     /// Hashes the files, if they are in memory, and how much of each is synced.
@@ -217,20 +194,6 @@ impl NodeDisk {
             copy.with(|files| files.insert(file.to_string(), bytes));
         }
         Ok(NodeFiles::Memory(copy))
-    }
-
-    /// Returns whether a fault has removed synced data, or prevented a sync.
-    #[must_use]
-    pub fn is_damaged(&self) -> bool {
-        self.is_damaged
-    }
-
-    /// Returns whether a fault has removed a part of the data, or prevented a part from getting to the disk. A server
-    /// with an empty disk knows that it has lost everything. A server with gaps does not know that it has lost
-    /// something.
-    #[must_use]
-    pub fn has_gaps(&self) -> bool {
-        self.has_gaps
     }
 }
 

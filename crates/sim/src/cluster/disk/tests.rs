@@ -25,7 +25,7 @@ fn name(text: &str) -> FileName {
 impl Bench {
     fn new() -> Self {
         let directory = MemoryFolder::default();
-        Self { disk: NodeDisk::new(NodeFiles::Memory(directory.clone())).unwrap(), directory }
+        Self { disk: NodeDisk::new(NodeFiles::Memory(directory.clone()), None).unwrap(), directory }
     }
 
     /// Appends bytes to a file, and reports that.
@@ -334,7 +334,7 @@ impl Bench {
 fn a_disk_begins_empty() {
     let mut bench = Bench::new();
     bench.write("log", 1);
-    assert!(NodeDisk::new(NodeFiles::Memory(bench.directory.clone())).is_err());
+    assert!(NodeDisk::new(NodeFiles::Memory(bench.directory.clone()), None).is_err());
 }
 
 // Faults without effect, and faults that make a node exit.

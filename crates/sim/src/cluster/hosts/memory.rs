@@ -22,6 +22,12 @@ use crate::cluster::runtime::Runtime;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct InMemory;
 
+impl Default for Box<dyn Spawner> {
+    fn default() -> Self {
+        Box::new(InMemory)
+    }
+}
+
 impl Spawner for InMemory {
     fn files(&mut self, _name: NodeName) -> NodeFiles {
         NodeFiles::Memory(MemoryFolder::default())

@@ -11,7 +11,7 @@ use splitbrain_core::wording::CommandFailure;
 #[derive(Debug, Default)]
 pub struct Assertions {
     by_id: BTreeMap<String, KnownAssertion>,
-    unreported_failures: Vec<CommandFailure>,
+    pub(crate) unreported_failures: Vec<CommandFailure>,
     outputs: BTreeMap<(NodeName, Incarnation), AssertionOutput>,
 }
 
@@ -42,15 +42,6 @@ impl Assertions {
 
     pub(super) fn note_output(&mut self, node: NodeName, incarnation: Incarnation, output: AssertionOutput) {
         self.outputs.insert((node, incarnation), output);
-    }
-
-    pub(super) fn has_unreported_failures(&self) -> bool {
-        !self.unreported_failures.is_empty()
-    }
-
-    /// Returns the failures since the last call.
-    pub fn take_failures(&mut self) -> Vec<CommandFailure> {
-        std::mem::take(&mut self.unreported_failures)
     }
 
     /// Returns the gap of a run that ends now, if assertions may have stayed in a buffer.

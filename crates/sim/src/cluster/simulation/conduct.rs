@@ -34,9 +34,9 @@ const STORM_WINDOW: Span = Span::seconds(1);
 pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
     /// The logs of these servers, and of all programs on terminals.
-    logs: BTreeMap<NodeName, PathBuf>,
+    pub(crate) logs: BTreeMap<NodeName, PathBuf>,
     /// What the last crash has taken from each program on a terminal, if anything.
-    crash_losses: BTreeMap<NodeName, String>,
+    pub(crate) crash_losses: BTreeMap<NodeName, String>,
     callers: BTreeMap<NodeName, CallerRequests>,
     /// The first answer that matched no request, while a request stayed unanswered.
     unmatched_answer: Option<UnmatchedAnswer>,
@@ -44,9 +44,9 @@ pub struct Conduct {
     window_start: Time,
     window_requests: u64,
     /// The first storm of the run.
-    storm: Option<MessageStorm>,
+    pub(crate) storm: Option<MessageStorm>,
     /// Each loop without a syscall, with the first node in which it was found. Clients count too.
-    spin_loops: BTreeMap<SpinLoop, NodeName>,
+    pub(crate) spin_loops: BTreeMap<SpinLoop, NodeName>,
 }
 
 /// Far more messages of one type from one server than the requests of clients explain.
@@ -105,11 +105,6 @@ impl Conduct {
         }
     }
 
-    /// Returns the loops without a syscall that supervisors have reported, each with a node that has it.
-    pub fn spin_loops(&self) -> impl Iterator<Item = (&SpinLoop, NodeName)> {
-        self.spin_loops.iter().map(|(found, node)| (found, *node))
-    }
-
     /// Begins to watch a server, or continues after its restart.
     pub(super) fn watch(&mut self, server: NodeName) {
         self.programs.entry(server).or_default();
@@ -117,10 +112,6 @@ impl Conduct {
 
     pub(super) fn watches(&self, server: NodeName) -> bool {
         self.programs.contains_key(&server)
-    }
-
-    pub(super) fn note_log(&mut self, node: NodeName, log: PathBuf) {
-        self.logs.insert(node, log);
     }
 
     pub(super) fn note_crash(&mut self, node: NodeName, losses: &[DiskLoss]) {
@@ -210,12 +201,6 @@ impl Conduct {
 
 /// Hints.
 impl Conduct {
-    /// Returns the first storm of messages, if there was one.
-    #[must_use]
-    pub fn storm(&self) -> Option<&MessageStorm> {
-        self.storm.as_ref()
-    }
-
     /// Returns a sentence about the first answer that its client could not match with a request, and its body.
     #[must_use]
     pub fn unmatched_answer(&self) -> Option<&UnmatchedAnswer> {
@@ -225,11 +210,6 @@ impl Conduct {
     /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.
     pub fn exceptions(&self) -> impl Iterator<Item = (NodeName, Quoted)> {
         self.logs.iter().filter_map(|(node, log)| Some((*node, Quoted::whole(&exception_in_file(log)?))))
-    }
-
-    /// Returns the programs on terminals whose last crash has lost something, each with what that was.
-    pub fn crash_losses(&self) -> impl Iterator<Item = (NodeName, &str)> {
-        self.crash_losses.iter().map(|(node, lost)| (*node, lost.as_str()))
     }
 
     /// Returns the servers that have sent no message, each with whether a client has asked it anything.

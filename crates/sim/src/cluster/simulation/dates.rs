@@ -16,12 +16,6 @@ use crate::cluster::simulation::state::SimulatedCluster;
 const JUMP_TIMER: &str = "date";
 
 impl SimulatedCluster {
-    /// Returns the date at which the run began.
-    #[must_use]
-    pub fn start_date(&self) -> Date {
-        self.start_date
-    }
-
     /// Sets the date at which the run begins.
     ///
     /// # Panics

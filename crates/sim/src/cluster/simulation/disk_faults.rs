@@ -122,20 +122,20 @@ impl SimulatedCluster {
     /// Returns whether a fault has removed synced data from this server's disk, or prevented a sync.
     #[must_use]
     pub fn has_damaged_disk(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.disk.is_damaged())
+        self.nodes.get(name).is_some_and(|node| node.disk.is_damaged)
     }
 
     /// Returns whether a fault has removed only a part of the data on this server's disk. The server cannot notice
     /// that, and may break promises that it made to others.
     #[must_use]
     pub fn has_gaps_on_disk(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.disk.has_gaps())
+        self.nodes.get(name).is_some_and(|node| node.disk.has_gaps)
     }
 
     /// Returns the warnings about all faults that are in force and have had no effect so far.
     #[must_use]
     pub fn unused_faults(&self) -> Vec<UnusedFault> {
         let of_nodes = self.nodes.iter().flat_map(|(name, node)| node.unused_faults(name));
-        of_nodes.chain(self.switch.unused_faults()).collect()
+        of_nodes.chain(self.switch.registry.unused_so_far()).collect()
     }
 }

@@ -18,7 +18,7 @@ use crate::cluster::simulation::state::SimulatedCluster;
 
 /// The state of the nodes that the master is itself.
 #[derive(Default)]
-pub(super) struct Endpoints {
+pub(crate) struct Endpoints {
     /// The messages that each caller has received, with their senders, until they are taken.
     inboxes: BTreeMap<NodeName, Vec<(NodeName, Json)>>,
     services: BTreeMap<NodeName, Service>,
@@ -81,21 +81,10 @@ impl SimulatedCluster {
         self.endpoints.inboxes.get_mut(&client).map(std::mem::take).unwrap_or_default()
     }
 
-    /// Makes a message to one of these services an error of its sender, and allows all other services.
-    pub fn forbid_services(&mut self, services: BTreeSet<NodeName>) {
-        self.endpoints.forbidden_services = services;
-    }
-
     /// Returns the services that have received a message.
     #[must_use]
     pub fn used_services(&self) -> BTreeSet<NodeName> {
         self.endpoints.services.keys().copied().collect()
-    }
-
-    /// Returns the number of messages that servers and services have sent each other.
-    #[must_use]
-    pub fn server_messages(&self) -> u64 {
-        self.endpoints.server_messages
     }
 
     /// Delivers a message to a node that the master is itself. A caller keeps it in its inbox, and a service answers

@@ -12,6 +12,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::StepInput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
+use crate::cluster::clock::NodeClock;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
 use crate::cluster::hosts::{
@@ -57,8 +58,7 @@ impl SimulatedCluster {
     }
 
     fn new_disk(&mut self, name: NodeName) -> Result<NodeDisk, SystemError> {
-        let disk = NodeDisk::new(self.spawner.files(name))?;
-        Ok(disk.with_unreported_files(self.spawner.files_of_socket_program(name)))
+        NodeDisk::new(self.spawner.files(name), self.spawner.files_of_socket_program(name))
     }
 
     /// Returns the nodes that are not ready: they have not answered `init`, or have not met their readiness
@@ -153,11 +153,11 @@ impl SimulatedCluster {
             self.depends_on_revision = true;
             init.protocol_options.revision = self.revision;
         }
-        let result = self.step(name, StepInput::Init(&init));
+        let result = self.step(name, None, StepInput::Init(&init));
         // Large servers with sockets log many exceptions that they handle.
         let is_watched = self.conduct.watches(name) || self.has_terminal(name);
         if is_watched && let Some(process) = self.process(name) {
-            self.conduct.note_log(name, process.log().to_owned());
+            self.conduct.logs.insert(name, process.log().to_owned());
         }
         // The first program that cannot run in virtual time switches the whole run to real time.
         if self.is_alive(name) && !self.capabilities(name).virtual_time {
@@ -182,7 +182,8 @@ impl SimulatedCluster {
             node
         } else {
             let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
-            SimulatedNode::new(program.clone(), disk, self.initial_date())
+            let clock = NodeClock::new(self.initial_date());
+            SimulatedNode { program: program.clone(), disk, clock, ..SimulatedNode::default() }
         };
         let lines = if self.trace.wants_lines() { LineCapture::Wanted } else { LineCapture::Unwanted };
         let (now, date) = (node.clock.reading(self.now), node.clock.date());
@@ -192,7 +193,7 @@ impl SimulatedCluster {
             Some(_) | None => None,
         };
         let disk = model.map(|model| node.disk.setup_for(model, config.may_fail_reads, self.crash_call(name, &node)));
-        let start = NodeStart { name, program, files: node.disk.files(), lines, beginning, disk: disk.as_ref() };
+        let start = NodeStart { name, program, files: &node.disk.files, lines, beginning, disk: disk.as_ref() };
         let host = self.spawner.spawn(start).map_err(|error| self.start_failure(error))?;
         if model != disk.as_ref().map(|setup| setup.model) {
             let message = format!(
@@ -217,13 +218,6 @@ impl SimulatedCluster {
             incarnation,
             may_have_disk: self.may_have_disks,
         }
-    }
-
-    /// Replaces the placeholders in text from the script by those of a server: `{name}`, and for servers with a network
-    /// of their own also `{address}` and others.
-    #[must_use]
-    pub fn fill_in(&self, word: &str, server: NodeName) -> String {
-        self.spawner.fill_in(word, server)
     }
 
     /// Starts a command in the network of a live node. Returns `None` if the node has no network of its own.
@@ -281,7 +275,7 @@ impl SimulatedCluster {
     /// Gives the supervisor of a program with a network a control message. The program does not get it.
     pub(super) fn order(&mut self, name: NodeName, order: &SupervisorOrder) -> Result<(), RunError> {
         let payload = &Payload::text("order", &order.to_json());
-        self.step(name, StepInput::Input(AnyInput::Message { from: name, payload }))
+        self.step(name, None, StepInput::Input(AnyInput::Message { from: name, payload }))
     }
 
     /// Returns the last lines of a live node's standard error.

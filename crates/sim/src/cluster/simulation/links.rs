@@ -11,7 +11,7 @@ use splitbrain_core::trace::{Event, LossReason, Measure, MessageEvent};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::held::HeldMessage;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::network::{FaultId, HoldBypass, LinkCut, LinkEnds, Partition, SendKind, both_ways};
+use crate::network::{FaultId, HoldBypass, LinkEnds, Partition, SendKind, both_ways};
 
 /// Cuts and partitions.
 impl SimulatedCluster {
@@ -36,7 +36,7 @@ impl SimulatedCluster {
         for &link in links {
             let held = self.held.take(link, |_| true);
             let stopped = held.len() as u64 + in_flight.get(&link).copied().unwrap_or(0);
-            changed += usize::from(self.switch.cut(link, LinkCut { id, layer, stopped }));
+            changed += usize::from(self.switch.cut(link, id, layer, stopped));
             for held in &held {
                 self.lose(&held.message, LossReason::Cut)?;
             }
@@ -62,7 +62,7 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn isolate_new_server(&mut self, server: NodeName) -> Result<bool, RunError> {
-        let Some(id) = self.switch.partition() else { return Ok(false) };
+        let Some(id) = self.switch.partition else { return Ok(false) };
         // Clients that the partition does not name reach every server, including the new one.
         let is_apart = |other: &NodeName| *other != server && (other.is_server() || self.switch.is_partitioned(*other));
         let others = self.nodes.keys().filter(is_apart);

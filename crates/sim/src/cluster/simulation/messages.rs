@@ -219,7 +219,7 @@ impl SimulatedCluster {
             return Ok(());
         }
         self.conduct.note_received(speaker, to, payload.kind());
-        self.step_at(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
+        self.step(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
         self.operations.note_taken(from, to);
         Ok(())
     }

@@ -73,7 +73,7 @@ pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
-pub use state::{ClusterSettings, SimulatedCluster};
+pub use state::SimulatedCluster;
 pub use watches::WatchId;
 
 #[cfg(test)]

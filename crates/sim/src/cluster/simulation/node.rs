@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
-use splitbrain_core::base::{Incarnation, NodeDate, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Time};
 use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::disk::DiskSpace;
@@ -25,6 +25,7 @@ use crate::cluster::queue::EventKey;
 use crate::cluster::runtime::{Capabilities, Runtime};
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
+#[derive(Default)]
 pub(super) struct SimulatedNode {
     pub incarnation: Incarnation,
     /// `None` while the node is dead.
@@ -98,31 +99,6 @@ pub struct DiskExit {
 }
 
 impl SimulatedNode {
-    /// Creates a node that was never started.
-    pub fn new(program: ServerProgram, disk: NodeDisk, date: NodeDate) -> Self {
-        Self {
-            incarnation: Incarnation(0),
-            host: None,
-            program,
-            runtime: Runtime::InMemory,
-            steps: 0,
-            inputs_ahead: 0,
-            timers: BTreeMap::new(),
-            digest: None,
-            status: ReportedStatus::default(),
-            clock: NodeClock::new(date),
-            known_disk_space: disk.room(),
-            disk,
-            pending_crash: None,
-            pause: None,
-            program_has_ended: false,
-            end_is_expected: false,
-            stop_signal: None,
-            console: None,
-            last_death: None,
-        }
-    }
-
     /// Resets what belongs to one incarnation, before a restart.
     pub fn begin_next_incarnation(&mut self, program: ServerProgram) {
         self.incarnation = self.incarnation.next().expect("fewer starts than events in a run");

@@ -24,6 +24,12 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(|node| node.pause.is_some())
     }
 
+    /// Returns whether this node is alive, and not paused.
+    #[must_use]
+    pub fn is_running(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.runs())
+    }
+
     /// Pauses a node until it is resumed. `line` is the line of the script.
     ///
     /// # Errors

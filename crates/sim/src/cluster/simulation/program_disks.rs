@@ -25,11 +25,6 @@ impl SimulatedCluster {
         self.nodes.get(name).map_or(0, |node| node.disk.program.calls)
     }
 
-    /// Adds a crash at a call. Those of a server happen in the order in which they are added.
-    pub fn expect_crash_at_call(&mut self, crash: CrashAtCall) {
-        self.crashes_at_calls.push(crash);
-    }
-
     /// Removes a server's next crash at a call, because the script has reached its command.
     pub fn take_crash_at_call(&mut self, server: NodeName) -> Option<CrashAtCall> {
         let index = self.crashes_at_calls.iter().position(|crash| crash.server == server)?;

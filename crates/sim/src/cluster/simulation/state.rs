@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
+use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
@@ -32,22 +32,11 @@ use crate::network::{OpenConnections, OrphanedConnections, PortTable, Switch};
 /// together.
 const BATCHING_WINDOW: Span = Span::milliseconds(1);
 
-/// The settings of a cluster.
-pub struct ClusterSettings {
-    /// The seed of all random draws.
-    pub seed: u64,
-    /// The spawner that starts the nodes.
-    pub spawner: Box<dyn Spawner>,
-    /// The observers of the run.
-    pub trace: Trace,
-    /// The reason to end the run early, as soon as there is one.
-    pub interruption: Interruption,
-}
-
 /// A cluster: its nodes, their network, and the event queue that drives them.
+#[derive(Default)]
 pub struct SimulatedCluster {
-    pub(super) seed: u64,
-    pub(super) start_date: Date,
+    pub(crate) seed: u64,
+    pub(crate) start_date: Date,
     /// The rules that built-in servers follow.
     pub revision: Revision,
     /// Whether a server was started whose behaviour depends on `revision`.
@@ -55,16 +44,16 @@ pub struct SimulatedCluster {
     /// Whether the run simulates the disks of supervised programs.
     pub may_have_disks: bool,
     /// The crashes at disk calls whose commands the script has not reached, in its order.
-    pub(super) crashes_at_calls: Vec<CrashAtCall>,
-    pub(super) spawner: Box<dyn Spawner>,
-    pub(super) trace: Trace,
-    pub(super) interruption: Interruption,
+    pub(crate) crashes_at_calls: Vec<CrashAtCall>,
+    pub(crate) spawner: Box<dyn Spawner>,
+    pub(crate) trace: Trace,
+    pub(crate) interruption: Interruption,
     /// The time of the last event. In real time, [`SimulatedCluster::present`] may be later.
     pub(super) now: Time,
     /// `None` in virtual time. Set when a program starts that cannot run in virtual time.
     pub(super) wall_clock: Option<WallClockRun>,
     pub(super) queue: EventQueue,
-    pub(super) switch: Switch,
+    pub(crate) switch: Switch,
     pub(super) link_usage: LinkUsage,
     pub(super) nodes: NodeMap<SimulatedNode>,
     /// The disks of nodes whose processes [`SimulatedCluster::prepare`] has started, until the nodes start.
@@ -74,8 +63,8 @@ pub struct SimulatedCluster {
     pub(super) members: BTreeSet<NodeName>,
     pub(super) counted: CountedMessages,
     pub(super) held: HeldMessages,
-    pub(super) endpoints: Endpoints,
-    pub(super) conduct: Conduct,
+    pub(crate) endpoints: Endpoints,
+    pub(crate) conduct: Conduct,
     /// The assertions that programs have reported.
     pub assertions: Assertions,
     /// The stalls of threads.
@@ -146,59 +135,9 @@ pub(super) struct AheadState {
 impl SimulatedCluster {
     /// Creates a cluster without nodes, at time 0.
     #[must_use]
-    pub fn new(settings: ClusterSettings) -> Self {
-        let ClusterSettings { seed, spawner, trace, interruption } = settings;
+    pub fn new(seed: u64, spawner: Box<dyn Spawner>, trace: Trace, interruption: Interruption) -> Self {
         let wall_clock = spawner.run_begins_by_wall_clock().then(|| WallClockRun::from(Time(0)));
-        Self {
-            seed,
-            start_date: Date::default(),
-            revision: Revision::default(),
-            depends_on_revision: false,
-            may_have_disks: false,
-            crashes_at_calls: Vec::new(),
-            spawner,
-            trace,
-            interruption,
-            now: Time(0),
-            wall_clock,
-            queue: EventQueue::default(),
-            switch: Switch::default(),
-            link_usage: LinkUsage::default(),
-            nodes: NodeMap::default(),
-            prepared_disks: BTreeMap::new(),
-            members: BTreeSet::new(),
-            counted: CountedMessages::default(),
-            held: HeldMessages::default(),
-            endpoints: Endpoints::default(),
-            conduct: Conduct::default(),
-            assertions: Assertions::default(),
-            stalls: StallLog::default(),
-            unreported_gaps: Vec::new(),
-            connections: Connections::default(),
-            open_connections: OpenConnections::default(),
-            ports: PortTable::default(),
-            orphans: OrphanedConnections::default(),
-            operations: Operations::default(),
-            watches: Watches::default(),
-            numbers: LastNumbers::default(),
-            steps: StepCounts::default(),
-            ahead: AheadState::default(),
-            exits: Vec::new(),
-            awaited_consoles: BTreeSet::new(),
-            measured_leader: None,
-            step_output: None,
-        }
-    }
-
-    /// Passes a gap that is not an event to the observers.
-    pub fn note_gap(&mut self, gap: &Gap) {
-        self.trace.note_gap(gap);
-    }
-
-    /// Returns the fallbacks that the host has forced so far.
-    #[must_use]
-    pub fn host_fallbacks(&self) -> Vec<Gap> {
-        self.spawner.fallbacks()
+        Self { seed, spawner, trace, interruption, wall_clock, ..Self::default() }
     }
 
     /// Returns the time of the last event, which is the current time in virtual time.
@@ -227,8 +166,8 @@ impl SimulatedCluster {
     pub fn has_news(&self) -> bool {
         !self.exits.is_empty()
             || self.has_completions()
-            || self.watches.has_triggered()
-            || self.assertions.has_unreported_failures()
+            || !self.watches.triggered.is_empty()
+            || !self.assertions.unreported_failures.is_empty()
             || !self.unreported_gaps.is_empty()
     }
 
@@ -236,24 +175,6 @@ impl SimulatedCluster {
     #[must_use]
     pub fn must_end(&self) -> bool {
         self.interruption.early_end().is_some() || self.interruption.cancellation().notice()
-    }
-
-    /// Returns what ends the run or a command early.
-    #[must_use]
-    pub fn interruption(&self) -> &Interruption {
-        &self.interruption
-    }
-
-    /// Returns what the user programs have done that may explain a failure.
-    #[must_use]
-    pub fn conduct(&self) -> &Conduct {
-        &self.conduct
-    }
-
-    /// Returns the seed of all random draws.
-    #[must_use]
-    pub fn seed(&self) -> u64 {
-        self.seed
     }
 
     /// Sets the seed of all random draws.
@@ -265,21 +186,11 @@ impl SimulatedCluster {
         self.seed = seed;
     }
 
-    /// Returns the links between nodes, with their faults.
-    pub fn switch(&mut self) -> &mut Switch {
-        &mut self.switch
-    }
-
     /// Returns the number of steps that nodes have taken. Each message, timer and control message is the input of one
     /// step.
     #[must_use]
     pub fn step_count(&self) -> u64 {
         self.steps.all
-    }
-
-    /// Adds an observer of the run. If it is the first that wants lines, it gets them only from nodes that start later.
-    pub fn add_observer(&mut self, observer: impl Observer + 'static) {
-        self.trace.add(observer);
     }
 
     /// Passes an event to all observers of the run.
@@ -289,19 +200,13 @@ impl SimulatedCluster {
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
         // Observers are added before the first event, and that comes before the first fault.
         if self.trace.next_event() == 1 && self.trace.wants_link_faults() {
-            self.switch.collect_fault_changes();
+            self.switch.registry.collect_changes();
         }
-        let changes = self.switch.take_fault_changes();
+        let changes = self.switch.registry.take_changes();
         if !changes.is_empty() {
             self.trace.note_link_faults(&changes);
         }
         Ok(self.trace.record(self.now, event.into())?)
-    }
-
-    /// Returns the number that the next event gets.
-    #[must_use]
-    pub fn next_event(&self) -> u64 {
-        self.trace.next_event()
     }
 }
 

@@ -109,20 +109,20 @@ impl SimulatedCluster {
         if self.is_paused(name) {
             return self.defer_control(name, DeferredControl::Control(Box::new(control.clone())));
         }
-        self.step(name, StepInput::Input(AnyInput::Control(control)))
+        self.step(name, None, StepInput::Input(AnyInput::Control(control)))
     }
 
     /// Gives a node a control message, or the news whether its disk has space left.
     pub(super) fn deliver_control(&mut self, name: NodeName, control: &DeferredControl) -> Result<(), RunError> {
         match control {
-            DeferredControl::Control(control) => self.step(name, StepInput::Input(AnyInput::Control(control))),
+            DeferredControl::Control(control) => self.step(name, None, StepInput::Input(AnyInput::Control(control))),
             // The news may have waited for a paused node. So the present state of the disk counts, and only if it
             // differs from what the node knows: a disk that was full only during the pause is no news.
             DeferredControl::DiskSpace(_) => {
                 let node = self.node(name);
                 let room = node.disk.room();
                 let is_news = std::mem::replace(&mut node.known_disk_space, room) != room;
-                if is_news { self.step(name, StepInput::DiskSpace(room)) } else { Ok(()) }
+                if is_news { self.step(name, None, StepInput::DiskSpace(room)) } else { Ok(()) }
             }
         }
     }
@@ -139,19 +139,9 @@ impl SimulatedCluster {
 
 /// Steps.
 impl SimulatedCluster {
-    /// Gives a node an input that is no message from a node, and executes the outputs.
-    pub(super) fn step(&mut self, name: NodeName, input: StepInput<'_>) -> Result<(), RunError> {
-        self.step_at(name, None, input)
-    }
-
     /// Gives a node an input, and executes the outputs. `received` is the number of the message, if the input is
     /// one.
-    pub(super) fn step_at(
-        &mut self,
-        name: NodeName,
-        received: Option<u64>,
-        input: StepInput<'_>,
-    ) -> Result<(), RunError> {
+    pub(super) fn step(&mut self, name: NodeName, received: Option<u64>, input: StepInput<'_>) -> Result<(), RunError> {
         self.count_step()?;
         let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
         if state == NodeState::Running {

@@ -15,7 +15,7 @@ use splitbrain_protocols::node::log::MemoryFolder;
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Host, Interruption, MemoryHost, NodeStart, Spawner};
 use crate::cluster::node_spec::ServerProgram;
-use crate::cluster::simulation::{ClusterSettings, SimulatedCluster, StartConfig};
+use crate::cluster::simulation::{SimulatedCluster, StartConfig};
 
 /// A machine that accepts every input, sends no messages, and sets two timers when it starts.
 struct Silent;
@@ -55,7 +55,7 @@ impl Spawner for SilentNodes {
 
 pub(super) fn cluster_of_silent_nodes(trace: Trace) -> SimulatedCluster {
     let interruption = Interruption::default();
-    SimulatedCluster::new(ClusterSettings { seed: 1, spawner: Box::new(SilentNodes), trace, interruption })
+    SimulatedCluster::new(1, Box::new(SilentNodes), trace, interruption)
 }
 
 /// Returns the steps of a trace and the inputs that waited, except the first. Each has its time, and the body or type

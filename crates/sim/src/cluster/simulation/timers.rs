@@ -82,7 +82,7 @@ impl SimulatedCluster {
     /// Gives a node a timer that is due.
     pub(super) fn fire_timer(&mut self, timer: &TimerDue) -> Result<(), RunError> {
         self.node(timer.node).timers.remove(&timer.id);
-        self.step(timer.node, StepInput::Input(AnyInput::Timer { id: &timer.id }))
+        self.step(timer.node, None, StepInput::Input(AnyInput::Timer { id: &timer.id }))
     }
 }
 

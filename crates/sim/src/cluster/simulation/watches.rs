@@ -20,22 +20,11 @@ pub struct Watches {
     messages: BTreeMap<(NodeName, Option<NodeName>), BTreeMap<String, Vec<WatchId>>>,
     /// The watches for deaths, by node.
     deaths: BTreeMap<NodeName, Vec<WatchId>>,
-    /// The watches that were triggered, until they are taken.
-    triggered: Vec<WatchId>,
+    /// The watches that were triggered, in the order of their events, until they are taken. Each triggers only once.
+    pub(crate) triggered: Vec<WatchId>,
 }
 
 impl Watches {
-    /// Returns the watches that were triggered since the last call, in the order of their events. Each watch triggers
-    /// only once.
-    pub fn take_triggered(&mut self) -> Vec<WatchId> {
-        std::mem::take(&mut self.triggered)
-    }
-
-    /// Returns whether [`take_triggered`](Self::take_triggered) would return any watches.
-    pub fn has_triggered(&self) -> bool {
-        !self.triggered.is_empty()
-    }
-
     /// Returns whether no watch waits for its event.
     pub fn is_empty(&self) -> bool {
         self.deaths.is_empty() && self.messages.values().all(BTreeMap::is_empty)

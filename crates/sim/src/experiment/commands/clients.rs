@@ -47,7 +47,7 @@ impl Command for JoinClient {
             experiment.start(client)?;
         }
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
-        let was_cut = experiment.cluster.switch().mend_both_ways(client, server);
+        let was_cut = experiment.cluster.switch.mend_both_ways(client, server);
         if !experiment.cluster.is_alive(server) {
             return join_dead_server(experiment, client, server);
         }
@@ -77,7 +77,7 @@ impl Command for JoinClient {
 /// Handles `joinClient` with a dead server. Under gossip the client would have no other server, so it is not joined.
 /// Under consensus it can use the others.
 fn join_dead_server(experiment: &mut Experiment, client: NodeName, server: NodeName) -> Result<(), RunError> {
-    experiment.client_links.note_server(client, server);
+    experiment.client_links.last_servers.insert(client, server);
     match experiment.consistency() {
         Consistency::Eventual => experiment.refuse(&RunWarning::JoinOfDead(client, server)),
         Consistency::Consensus => {
@@ -123,7 +123,7 @@ impl Command for Leave {
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.
-        experiment.client_links.leave(self.client);
+        experiment.client_links.joined.remove(&self.client);
         experiment.send_servers(self.client)
     }
 

@@ -85,7 +85,7 @@ impl Command for Cluster {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.set_protocols(self.facts().protocols);
+        experiment.settings.set_protocols(self.facts().protocols);
         if let Some(seed) = self.seed {
             experiment.set_seed(seed);
         }

@@ -30,21 +30,20 @@ impl Command for BreakConnection {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let link = NamedLink::between(self.a, self.b);
-        let has_dead_server = warn_of_dead_server(experiment, &link)?;
-        let (one, other) = link.ends;
-        let was_open = !experiment.cluster.switch().is_cut_either_way(one, other);
+        let Self { a: one, b: other } = *self;
+        let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
+        let was_open = !experiment.cluster.switch.is_cut_either_way(one, other);
         let fault_id = experiment.fault_id(statement);
         experiment.cluster.cut(&both_ways(one, other), fault_id)?;
-        let was_connected = match link.client {
-            Some(client) => experiment.servers_of(client).contains(&link.server),
+        let was_connected = match client_and_server(one, other) {
+            Some((client, server)) => experiment.servers_of(client).contains(&server),
             None => was_open,
         };
-        if was_connected && let Some(client) = link.client {
-            experiment.client_links.disconnect(client, link.server, experiment.consistency());
+        if was_connected && let Some((client, server)) = client_and_server(one, other) {
+            experiment.client_links.disconnect(client, server, experiment.consistency());
             experiment.send_servers(client)?;
             // The client has lost a server, so the command had an effect even if it stops no message.
-            experiment.cluster.switch().note_effect(fault_id);
+            experiment.cluster.switch.registry.note_effect(fault_id);
         }
         if was_connected || has_dead_server {
             Ok(())
@@ -75,21 +74,20 @@ impl Command for CreateConnection {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let link = NamedLink::between(self.a, self.b);
-        let (one, other) = link.ends;
-        let was_cut = experiment.cluster.switch().mend_both_ways(one, other);
-        let has_dead_server = warn_of_dead_server(experiment, &link)?;
+        let Self { a: one, b: other } = *self;
+        let was_cut = experiment.cluster.switch.mend_both_ways(one, other);
+        let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
         // Under gossip a client cannot be joined to a dead server.
         if has_dead_server && experiment.consistency() == Consistency::Eventual {
             return Ok(());
         }
-        let was_connected = match link.client {
-            Some(client) => experiment.servers_of(client).contains(&link.server),
+        let was_connected = match client_and_server(one, other) {
+            Some((client, server)) => experiment.servers_of(client).contains(&server),
             // Between two servers or two clients there is only the link, so `was_cut` decides.
             None => true,
         };
-        if !was_connected && let Some(client) = link.client {
-            experiment.client_links.connect(client, link.server, experiment.consistency());
+        if !was_connected && let Some((client, server)) = client_and_server(one, other) {
+            experiment.client_links.connect(client, server, experiment.consistency());
             experiment.send_servers(client)?;
         }
         if has_dead_server || !was_connected || was_cut {
@@ -100,30 +98,14 @@ impl Command for CreateConnection {
     }
 }
 
-/// The link between the two nodes that a command names.
-struct NamedLink {
-    ends: (NodeName, NodeName),
-    /// The client, if the other end is a server.
-    client: Option<NodeName>,
-    /// The server at the other end from the client. Without such a client, the first node.
-    server: NodeName,
-}
-
-impl NamedLink {
-    fn between(one: NodeName, other: NodeName) -> Self {
-        let (client, server) = match (one.is_server(), other.is_server()) {
-            (false, true) => (Some(one), other),
-            (true, false) => (Some(other), one),
-            (true, true) | (false, false) => (None, one),
-        };
-        Self { ends: (one, other), client, server }
-    }
+/// Returns the client and the server among two nodes, if there is one of each.
+fn client_and_server(one: NodeName, other: NodeName) -> Option<(NodeName, NodeName)> {
+    [(one, other), (other, one)].into_iter().find(|(client, server)| !client.is_server() && server.is_server())
 }
 
 /// Warns if a server of the link is dead, because then only the link is changed. Returns whether there is one.
-fn warn_of_dead_server(experiment: &mut Experiment, link: &NamedLink) -> Result<bool, RunError> {
-    let mut servers = [link.ends.0, link.ends.1].into_iter().filter(|node| node.is_server());
-    let dead = servers.find(|&server| !experiment.cluster.is_alive(server));
+fn warn_of_dead_server(experiment: &mut Experiment, ends: [NodeName; 2]) -> Result<bool, RunError> {
+    let dead = ends.into_iter().find(|node| node.is_server() && !experiment.cluster.is_alive(*node));
     if let Some(server) = dead {
         experiment.warn(&RunWarning::ConnectionOfDead(server))?;
     }

@@ -10,7 +10,7 @@ use splitbrain_script::{ClaimSense, CommandInfo, Nodes, Text, WantedOutput, argu
 use crate::cluster::{ConsoleOutput, OutputView, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, describe_death};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::execution::{advance, handle_node_exits, settle};
+use crate::experiment::execution::{advance_or_idle, handle_node_exits, settle};
 use crate::experiment::inspection::quoted;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
@@ -310,9 +310,7 @@ fn await_each(
         let now = experiment.cluster.present();
         let Some(deadline) = deadline.filter(|deadline| !is_decided && now < *deadline) else { return Ok(failure) };
         let until = if experiment.cluster.goes_by_wall_clock() { deadline.min(now + POLL) } else { deadline };
-        if !advance(experiment, until)? {
-            experiment.cluster.advance_time(until)?;
-        }
+        advance_or_idle(experiment, until)?;
         settle(experiment)?;
     }
 }

@@ -1,13 +1,12 @@
 //! `delay` and `rate`: how long messages take, and how much a link carries.
 
 use splitbrain_core::base::Span;
-use splitbrain_core::fault::{Delay, DeliveryOrder, Distribution, FaultRule, LinkFault, MessageFilter};
+use splitbrain_core::fault::{Delay, DeliveryOrder, Distribution, LinkFault};
 use splitbrain_core::wording::UnchangedLink;
 use splitbrain_script::{Choice, Choices, CommandInfo, Duration, LinkSelector, MessageSelector, Rate, arguments};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
-use crate::experiment::commands::links::change_links;
 use crate::experiment::commands::messages::set_fault;
 use crate::experiment::state::{Experiment, Settings};
 
@@ -114,10 +113,7 @@ impl Command for SetRate {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let id = experiment.fault_id(statement);
-        let rule = FaultRule { fault: LinkFault::Rate(self.rate), filter: MessageFilter::everything() };
-        change_links(experiment, statement, &self.links, UnchangedLink::WithoutRate, &|cluster, links| {
-            cluster.set_link_fault(links, id, &rule)
-        })
+        let all = MessageSelector { next: None, kind: None, links: self.links.clone() };
+        set_fault(experiment, statement, &all, UnchangedLink::WithoutRate, LinkFault::Rate(self.rate))
     }
 }

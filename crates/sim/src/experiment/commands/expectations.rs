@@ -3,7 +3,7 @@
 //! A claim is checked only when all events of an instant have run, so that the next command finds the same state. With
 //! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
 
-use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Exhibit, Problem};
@@ -23,7 +23,7 @@ use crate::experiment::commands::operations::{
     await_answer, await_answer_until, misquoted_word, submit, value_in_words,
 };
 use crate::experiment::commands::programs::{SHORTEN_OUTPUT, detect_leader, run_at};
-use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
+use crate::experiment::execution::{advance_or_idle, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{Eligible, resolve_roles, resolve_targets};
@@ -75,7 +75,7 @@ impl Command for Expect {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        expect(experiment, statement, &self.that, self.time, self.message.as_deref())
+        expect(experiment, statement, self)
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -125,7 +125,16 @@ impl Command for MustFail {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        expect_failure(experiment, statement.nested())
+        // It has failed if it was refused, if a client got an `ERR_` or no answer, or if it led to a finding. Its later
+        // effects, and those of other commands, do not count.
+        let command = statement.nested();
+        experiment.reports.expected_failure =
+            Some(ExpectedFailure { phase: command.command.phase, ..Default::default() });
+        let result = execute(experiment, command).and_then(|()| handle_node_exits(experiment));
+        // Taken even after an error, because later commands need not fail.
+        let expected = experiment.reports.expected_failure.take().expect("set above");
+        result?;
+        if expected.has_failed { Ok(()) } else { experiment.report_finding(&describe_success(command, expected)) }
     }
 }
 
@@ -164,13 +173,8 @@ impl Command for MustSucceed {
 }
 
 /// Checks a claim now, or repeatedly until the time `within` is over. If it fails, the finding begins with `message`.
-pub fn expect(
-    experiment: &mut Experiment,
-    statement: &Statement,
-    expectation: &Expectation,
-    within: Option<Span>,
-    message: Option<&str>,
-) -> Result<(), RunError> {
+fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) -> Result<(), RunError> {
+    let Expect { that: expectation, time: within, message } = command;
     let Expectation { sense, claim } = expectation;
     let wanted = *sense == ClaimSense::Holds;
     let deadline = within.map(|within| experiment.cluster.now() + within);
@@ -225,24 +229,13 @@ pub fn expect(
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let (expected, found) = (format!("{expectation}{within}"), result.found);
-    let failure = CommandFailure::Unexpected(message.map(str::to_owned), expected.clone(), found.clone());
+    let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     if experiment.cluster.has_crashed_early() {
         return experiment.report_finding(&failure);
     }
-    let exhibit = Some(Exhibit::Expectation { expected, found, message: message.map(str::to_owned) });
+    let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
     let problem = Problem::from(format!("{failure}{state}")).identified_as(failure.frozen() + &state);
     experiment.report_problem(Problem { exhibit, ..problem })
-}
-
-/// Executes a command that must fail. It has failed if it was refused, if a client got an `ERR_` or no answer, or if it
-/// led to a finding. Its later effects, and those of other commands, do not count.
-pub fn expect_failure(experiment: &mut Experiment, command: &Statement) -> Result<(), RunError> {
-    experiment.reports.expected_failure = Some(ExpectedFailure::new(command.command.phase));
-    let result = execute(experiment, command).and_then(|()| handle_node_exits(experiment));
-    // Taken even after an error, because later commands need not fail.
-    let expected = experiment.reports.expected_failure.take().expect("set above");
-    result?;
-    if expected.has_failed { Ok(()) } else { experiment.report_finding(&describe_success(command, expected)) }
 }
 
 /// Returns the finding that a command did not fail, with its output.
@@ -291,9 +284,7 @@ fn await_claim(
         holds = claim_holds(experiment, claim, servers)?;
     }
     while holds != Some(wanted) && experiment.cluster.now() < deadline {
-        if !advance(experiment, deadline)? {
-            experiment.cluster.advance_time(deadline)?;
-        }
+        advance_or_idle(experiment, deadline)?;
         settle(experiment)?;
         let now = visible_state(experiment);
         // The claim is checked again only if its result may have changed. Answers to operations are not part of the

@@ -119,7 +119,7 @@ impl Command for Mend {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         change_links(experiment, statement, &self.links, UnchangedLink::NotCut, &|cluster, links| {
-            Ok(links.iter().filter(|ends| cluster.switch().mend(**ends)).count())
+            Ok(links.iter().filter(|ends| cluster.switch.mend(**ends)).count())
         })
     }
 
@@ -157,7 +157,7 @@ impl Command for Connect {
         warn_of_dead_server(experiment, self.server)?;
         for other in experiment.servers() {
             if other != self.server && !but.contains(&other) {
-                experiment.cluster.switch().mend_both_ways(self.server, other);
+                experiment.cluster.switch.mend_both_ways(self.server, other);
             }
         }
         Ok(())
@@ -230,31 +230,27 @@ impl Command for PrintBrokenLinks {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        print_each(
-            experiment,
-            statement,
-            &self.node,
-            |_, _| true,
-            |experiment, node, margin| {
-                for other in experiment.cluster.node_names() {
-                    if !experiment.cluster.is_listed((node, other)) {
-                        continue;
-                    }
-                    let switch = experiment.cluster.switch();
-                    let broken = match (switch.is_cut_one_way((node, other)), switch.is_cut_one_way((other, node))) {
-                        (false, false) => continue,
-                        (true, true) => CutDirection::Both,
-                        (true, false) => CutDirection::Outgoing,
-                        (false, true) => CutDirection::Incoming,
-                    };
-                    experiment.print(&format!("{margin}{}", printed::cut_link(node, other, broken)))?;
-                }
-                Ok(())
-            },
-        )
+        print_each(experiment, statement, &self.node, |_, _| true, print_broken_links)
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::BrokenLinks))
     }
+}
+
+fn print_broken_links(experiment: &mut Experiment, node: NodeName, margin: &str) -> Result<(), RunError> {
+    for other in experiment.cluster.node_names() {
+        if !experiment.cluster.is_listed((node, other)) {
+            continue;
+        }
+        let switch = &experiment.cluster.switch;
+        let broken = match (switch.is_cut_one_way((node, other)), switch.is_cut_one_way((other, node))) {
+            (false, false) => continue,
+            (true, true) => CutDirection::Both,
+            (true, false) => CutDirection::Outgoing,
+            (false, true) => CutDirection::Incoming,
+        };
+        experiment.print(&format!("{margin}{}", printed::cut_link(node, other, broken)))?;
+    }
+    Ok(())
 }

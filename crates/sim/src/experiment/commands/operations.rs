@@ -10,9 +10,9 @@ use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, P
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::execution::{advance, collect_answers, with_nodes_ahead};
+use crate::experiment::execution::{advance, advance_or_idle, collect_answers, with_nodes_ahead};
 use crate::experiment::inspection::quoted;
-use crate::experiment::state::{Experiment, OperationCommand, OperationTicket};
+use crate::experiment::state::{BufferedOutput, Experiment, OperationCommand, OperationTicket};
 
 arguments! {
     /// `put CLIENT KEY VALUE`
@@ -149,7 +149,8 @@ impl Command for CompareAndSwap {
 fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let command = operation_command(statement);
     let ticket = submit(experiment, command.client, command.operation.clone())?;
-    if experiment.buffer_answer(ticket, &command) {
+    if let Some(buffer) = &mut experiment.reports.buffer {
+        buffer.push(BufferedOutput::Answer(ticket, command));
         return Ok(());
     }
     let completion = await_answer(experiment, ticket)?;
@@ -225,8 +226,7 @@ pub fn await_answer_until(
         // The deadline of the client comes first here. `await_next` fails if the client does not answer by then.
         if experiment.cluster.operation_deadline(experiment.operations.current_of(ticket)) <= until {
             await_next(experiment, ticket)?;
-        } else if !advance(experiment, until)? {
-            experiment.cluster.advance_time(until)?;
+        } else if !advance_or_idle(experiment, until)? {
             return Ok(None);
         }
     }
@@ -324,7 +324,7 @@ fn how_to_reconnect(experiment: &Experiment, client: NodeName, code: ErrorCode) 
         return None;
     }
     // Under gossip another server may lack what the client has written.
-    let server = experiment.client_links.last_server_of(client)?;
+    let server = *experiment.client_links.last_servers.get(&client)?;
     let first = if !experiment.cluster.is_alive(server) {
         format!("`restart {server}`, then ")
     } else if experiment.cluster.is_paused(server) {

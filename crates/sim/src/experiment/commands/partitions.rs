@@ -66,7 +66,7 @@ impl Command for PartitionNodes {
         }
         let partition = match &self.groups {
             Grouping::Named(groups) => partition_into_groups(experiment, statement, groups)?,
-            Grouping::Shape(PartitionShape(divide)) => divide(&servers, fault_id.draw()),
+            Grouping::Shape(PartitionShape(divide)) => divide(&servers, fault_id.draw),
         };
         // The partition is in force even if it cuts no link yet: it isolates servers that join later.
         experiment.cluster.partition(&partition, fault_id)?;

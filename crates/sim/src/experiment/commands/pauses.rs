@@ -31,8 +31,7 @@ impl Command for Pause {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let runs = |cluster: &SimulatedCluster, server| cluster.is_alive(server) && !cluster.is_paused(server);
-        for server in resolve_targets(experiment, statement, &self.servers, runs)? {
+        for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_running)? {
             if !experiment.cluster.is_alive(server) {
                 experiment.refuse(&RunWarning::PauseOfDead(server))?;
             } else if experiment.cluster.is_paused(server) {

@@ -12,12 +12,14 @@ use splitbrain_script::{
 
 use crate::cluster::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::execution::advance;
+use crate::experiment::execution::advance_or_idle;
 use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::printing::print_lines;
 use crate::experiment::roles::resolve_targets;
-use crate::experiment::state::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands};
+use crate::experiment::state::{
+    BufferedOutput, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
+};
 
 /// The remedy for a command that prints too much.
 pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
@@ -48,7 +50,10 @@ impl Command for Exec {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let started = self.start(experiment, statement)?;
         // In a `par` block the commands are waited for only after all lines have started.
-        let Some(started) = experiment.buffer_commands(started) else { return Ok(()) };
+        if let Some(buffer) = &mut experiment.reports.buffer {
+            buffer.push(BufferedOutput::AtNodes(started));
+            return Ok(());
+        }
         report_commands(experiment, &started)
     }
 
@@ -283,7 +288,6 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
         let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
         let next = deadline.min(now + POLL_INTERVAL);
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
-        while advance(experiment, next)? {}
-        experiment.cluster.advance_time(next)?;
+        while advance_or_idle(experiment, next)? {}
     }
 }

@@ -46,7 +46,25 @@ impl Command for Stabilize {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        stabilize(experiment)
+        let limit = limits::stabilize_limit(experiment.settings.largest_delay());
+        let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
+        if let Some(difference) = difference {
+            let mut servers = components.iter().flat_map(Component::servers);
+            let lacks_digest = experiment.settings.has_own_machine()
+                && servers.any(|server| experiment.cluster.digest(server).is_none());
+            experiment.report_finding(&if lacks_digest {
+                CommandFailure::NotConvergedWithoutDigest(limit, difference)
+            } else {
+                CommandFailure::NotConverged(limit, difference)
+            })?;
+        } else if components.is_empty() {
+            // Not an event, so that the transcripts of such scripts stay as they are.
+            experiment.report_gap(Gap::warning(
+                GapKind::NoEvidence,
+                "`stabilize` had nothing to compare: no server is running",
+            ))?;
+        }
+        end_rounds(experiment, &components)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
@@ -56,29 +74,6 @@ impl Command for Stabilize {
 
 /// The shortest time between the starts of two rounds.
 const MINIMUM_ROUND: Span = Span::milliseconds(50);
-
-/// Lets time pass until connected servers have the same state. Reports a finding if they do not within the time limit.
-pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
-    let limit = limits::stabilize_limit(experiment.settings.largest_delay());
-    let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
-    if let Some(difference) = difference {
-        let mut servers = components.iter().flat_map(Component::servers);
-        let lacks_digest =
-            experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none());
-        experiment.report_finding(&if lacks_digest {
-            CommandFailure::NotConvergedWithoutDigest(limit, difference)
-        } else {
-            CommandFailure::NotConverged(limit, difference)
-        })?;
-    } else if components.is_empty() {
-        // Not an event, so that the transcripts of such scripts stay as they are.
-        experiment.report_gap(Gap::warning(
-            GapKind::NoEvidence,
-            "`stabilize` had nothing to compare: no server is running",
-        ))?;
-    }
-    end_rounds(experiment, &components)
-}
 
 /// Returns how a server reports its digest, as the end of a sentence.
 pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
@@ -303,7 +298,7 @@ impl Component {
 /// otherwise the user would be warned that it had none.
 fn takes_part(cluster: &mut SimulatedCluster, server: NodeName) -> bool {
     cluster.note_pause_effect(server);
-    cluster.is_alive(server) && !cluster.is_paused(server)
+    cluster.is_running(server)
 }
 
 /// Returns the connected components of those `servers` that are alive and not paused. Two servers are neighbours if the
@@ -312,7 +307,7 @@ fn components(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Vec<Compo
     let mut unvisited: BTreeSet<_> = servers.iter().copied().filter(|&server| takes_part(cluster, server)).collect();
     let mut components = Vec::new();
     while let Some(root) = unvisited.pop_first() {
-        components.push(component_from(root, &mut unvisited, |one, other| cluster.switch().probe(one, other)));
+        components.push(component_from(root, &mut unvisited, |one, other| cluster.switch.probe(one, other)));
     }
     components
 }

@@ -143,7 +143,7 @@ const WHERE_TO_PUT: &str = "put it after a `run` with `threads=scripted`, and be
 
 /// Returns the first `stall` that no supervisor would get.
 pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
-    let (mut joined, mut has_plan, mut has_client_hosts) = (Settings::new(None, None), false, false);
+    let (mut joined, mut has_plan, mut has_client_hosts) = (Settings::default(), false, false);
     // The first stall of each node that has not joined yet.
     let (mut waiting, mut named, mut commands) =
         (Vec::<(NodeName, SourceSpan)>::new(), BTreeSet::new(), BTreeSet::new());

@@ -7,7 +7,7 @@ use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Programs,
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::execution::{advance, handle_node_exits};
+use crate::experiment::execution::{advance, advance_or_idle, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 
@@ -113,8 +113,6 @@ fn await_ends(experiment: &mut Experiment, servers: &[NodeName], deadline: Time)
             return Ok(left);
         }
         let next = deadline.min(now + POLL_INTERVAL);
-        if !advance(experiment, next)? {
-            experiment.cluster.advance_time(next)?;
-        }
+        advance_or_idle(experiment, next)?;
     }
 }

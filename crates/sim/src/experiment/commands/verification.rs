@@ -352,7 +352,7 @@ fn tell(
         Verdict::Failed => {
             let kind = kind.clone().unwrap_or_else(|| FailureKind::Violation { reason: first_line(reason) });
             let text = violation_in_words(name, reason, problems);
-            experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems })
+            experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems }, None)
         }
         _ if has_evidence => {
             experiment.warn_with_details(&RunWarning::Undecided(GapKind::Inconclusive, text), REMEDIES)

@@ -19,7 +19,7 @@ use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::commands::verification::has_late_messages;
-use crate::experiment::execution::{advance, wait};
+use crate::experiment::execution::{advance, advance_or_idle, wait};
 use crate::experiment::state::{
     Evidence, Experiment, FailureReport, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, WorkloadClient,
     WorkloadRun,
@@ -295,7 +295,7 @@ fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<
     body["msg_id"] = msg_id.into();
     // No check depends on the order of these calls, so they need no numbers.
     let begun = Moment { number: 0, at: experiment.cluster.now() };
-    let event = experiment.cluster.next_event();
+    let event = experiment.cluster.trace.next_event();
     experiment.cluster.call(client, server, &body, None)?;
     let answer = await_answer(experiment, client, msg_id)?;
     let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
@@ -314,8 +314,7 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
         if answer.is_some() {
             return Ok(answer);
         }
-        if !advance(experiment, deadline)? {
-            experiment.cluster.advance_time(deadline)?;
+        if !advance_or_idle(experiment, deadline)? {
             return Ok(None);
         }
     }
@@ -331,7 +330,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let interrupted = experiment.set_current(command);
     wait(experiment, until - experiment.cluster.now())?;
     await_answers(experiment)?;
-    let messages_before = experiment.cluster.server_messages();
+    let messages_before = experiment.cluster.endpoints.server_messages;
     for round in 0.. {
         let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
         if !ask_last(experiment, round)? {
@@ -348,7 +347,8 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     read_back(experiment)?;
     let mut run = experiment.workloads.running.take().expect("nothing else ends it");
-    let messages = if run.workload.measures_the_end() { experiment.cluster.server_messages() } else { messages_before };
+    let messages =
+        if run.workload.measures_the_end() { experiment.cluster.endpoints.server_messages } else { messages_before };
     let messages = messages - run.earlier_messages;
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
@@ -487,7 +487,7 @@ fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
 /// Returns whether something that the script has left in force may keep a server from answering this workload.
 fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeName) -> bool {
     let cluster = &experiment.cluster;
-    let is_disturbed = |server: NodeName| !can_answer(cluster, server) || cluster.has_pending_fault(server);
+    let is_disturbed = |server: NodeName| !cluster.is_running(server) || cluster.has_pending_fault(server);
     if is_disturbed(server) || workload.is_answered_alone() {
         return is_disturbed(server);
     }
@@ -502,7 +502,7 @@ fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeNam
 
 /// Returns whether a fault may keep the adapters at these client nodes from answering.
 fn are_adapters_hindered(cluster: &SimulatedCluster, nodes: &[NodeName]) -> bool {
-    nodes.iter().any(|node| !can_answer(cluster, *node))
+    nodes.iter().any(|node| !cluster.is_running(*node))
         || cluster.link_states().iter().any(|((from, to), state)| {
             (nodes.contains(from) || nodes.contains(to)) && state.faults.iter().any(stops_messages)
         })
@@ -540,11 +540,6 @@ fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {
     Some(format!("the last request for {server} failed in its adapter: {text}"))
 }
 
-/// Returns whether a server runs, and is not paused.
-fn can_answer(cluster: &SimulatedCluster, server: NodeName) -> bool {
-    cluster.is_alive(server) && !cluster.is_paused(server)
-}
-
 /// Returns `1 response was`, `7 responses were` and so on.
 fn counted_answers(count: u64) -> String {
     format!("{} {}", counted(count, "response"), if count == 1 { "was" } else { "were" })
@@ -555,7 +550,7 @@ fn report_problems(experiment: &mut Experiment, name: &str, problems: &[Problem]
     // Frozen: the identifier of the finding is derived from these words.
     let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
     let (kind, text) = (FailureKind::InvalidWorkload, in_lines(name, problems));
-    experiment.report(FailureReport { check: name, kind, text, frozen, problems })
+    experiment.report(FailureReport { check: name, kind, text, frozen, problems }, None)
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
@@ -580,7 +575,7 @@ fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
     let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
     let cluster = &experiment.cluster;
-    let may_answer = |client: &WorkloadClient| can_answer(cluster, client.server) && (round == 0 || client.is_answered);
+    let may_answer = |client: &WorkloadClient| cluster.is_running(client.server) && (round == 0 || client.is_answered);
     let asking = (0..run.clients.len()).filter(|client| may_answer(&run.clients[*client]));
     let requests: Vec<_> = asking.filter_map(|client| Some((client, run.workload.last(client, round)?))).collect();
     if requests.is_empty() {
@@ -610,7 +605,7 @@ fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     servers.extend(run.clients.iter().map(|client| client.server).filter(|it| !has_lost_access(experiment, run, *it)));
     servers.sort_unstable();
     servers.dedup();
-    servers.retain(|server| can_answer(&experiment.cluster, *server));
+    servers.retain(|server| experiment.cluster.is_running(*server));
     let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
     // For each client, its read and the index of that read among the operations.
     let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; add_readers(experiment, &servers)];
@@ -635,9 +630,7 @@ fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
             None if run.is_waiting() => Time(u64::MAX),
             None => return Ok(()),
         };
-        if !advance(experiment, until)? {
-            experiment.cluster.advance_time(until)?;
-        }
+        advance_or_idle(experiment, until)?;
     }
 }
 

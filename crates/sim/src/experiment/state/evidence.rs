@@ -55,8 +55,8 @@ impl Evidence {
     pub fn begin(cluster: &mut SimulatedCluster) -> Self {
         let (writer, log) = History::in_memory();
         let notes = Rc::<RefCell<RunNotes>>::default();
-        cluster.add_observer(writer);
-        cluster.add_observer(NoteTaker(Rc::clone(&notes)));
+        cluster.trace.add(writer);
+        cluster.trace.add(NoteTaker(Rc::clone(&notes)));
         Self { log, on_keys: Rc::default(), notes }
     }
 

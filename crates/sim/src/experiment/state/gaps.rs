@@ -21,7 +21,8 @@ const MAX_GAPS: usize = 1_000;
 pub struct GapLog {
     /// Standard error, and the name of the script.
     output: Option<(Sink, String)>,
-    listed: Vec<Gap>,
+    /// In the order in which they were reported.
+    pub listed: Vec<Gap>,
     known: BTreeSet<Gap>,
     /// The gaps that wait for a later check, each with the number of checks before it.
     pending: Vec<(Gap, u64)>,
@@ -33,11 +34,6 @@ impl GapLog {
     /// Creates a log that prints gaps to `err`.
     pub fn new(err: Sink, script_name: &str) -> Self {
         Self { output: Some((err, script_name.to_owned())), ..Self::default() }
-    }
-
-    /// Returns the gaps in the order in which they were reported.
-    pub fn listed(&self) -> &[Gap] {
-        &self.listed
     }
 
     /// Forgets all gaps but the first `count`.
@@ -75,7 +71,7 @@ impl Experiment {
                     self.gaps.pending.push((gap, self.gaps.earlier_checks));
                 }
             } else if self.gaps.add(&gap) {
-                self.cluster.note_gap(&gap);
+                self.cluster.trace.note_gap(&gap);
                 if let Some((err, script)) = &self.gaps.output {
                     err.line(gap.in_script(script))?;
                 }

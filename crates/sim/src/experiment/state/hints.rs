@@ -30,7 +30,7 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
     format!(
         "{node} reported a certificate that is not valid yet or has expired; the nodes' date starts at {}, so begin \
          the script with `date YYYY-MM-DD`, naming a day after the certificate was made and before it expires",
-        cluster.start_date()
+        cluster.start_date
     )
 }
 
@@ -66,7 +66,7 @@ impl Hints {
         }
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
-        for (node, lost) in cluster.conduct().crash_losses().filter(|(node, _)| self.told_losses.insert(*node)) {
+        for (node, lost) in cluster.conduct.crash_losses.iter().filter(|(node, _)| self.told_losses.insert(**node)) {
             hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
         }
         hints.extend(self.take_stalls(cluster).into_iter().map(|text| Hint { text, cause: None }));
@@ -103,12 +103,12 @@ impl Hints {
     /// because the run may never reach its end.
     pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = Vec::new();
-        if let Some(storm) = cluster.conduct().storm()
+        if let Some(storm) = &cluster.conduct.storm
             && !std::mem::replace(&mut self.has_told_storm, true)
         {
             gaps.push(Gap::warning(GapKind::Other, storm.with_hint()));
         }
-        for (found, node) in cluster.conduct().spin_loops() {
+        for (found, node) in &cluster.conduct.spin_loops {
             if let SpinLoop::Preempted(place) = found
                 && self.told_loops.insert(found.clone())
             {
@@ -125,13 +125,13 @@ impl Hints {
 
     fn take_bug_hints(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
-        for (server, exception) in cluster.conduct().exceptions() {
+        for (server, exception) in cluster.conduct.exceptions() {
             if self.told_exceptions.len() < MAX_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
         if !self.has_told_answer
-            && let Some((text, body)) = cluster.conduct().unmatched_answer()
+            && let Some((text, body)) = cluster.conduct.unmatched_answer()
         {
             self.has_told_answer = true;
             hints.push(Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) });
@@ -142,7 +142,7 @@ impl Hints {
     /// Returns hints about the loops in which threads have been parked. Such a loop is correct if it ends.
     fn take_parked_loops(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
-        for (found, node) in cluster.conduct().spin_loops() {
+        for (found, node) in &cluster.conduct.spin_loops {
             if let SpinLoop::Parked(place) = found
                 && self.told_loops.insert(found.clone())
             {
@@ -176,7 +176,7 @@ impl Hints {
         let may_buffer = |(server, was_asked): &(NodeName, bool)| {
             cluster.runs_foreign_program(*server) && (*was_asked || unready.contains(server))
         };
-        let silent = cluster.conduct().silent_servers().filter(may_buffer);
+        let silent = cluster.conduct.silent_servers().filter(may_buffer);
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
         if silent.is_empty() {
             return None;

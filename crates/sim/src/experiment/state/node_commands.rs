@@ -82,7 +82,7 @@ pub struct NodeCommands {
     running: BTreeMap<CommandTicket, RunningCommand>,
     ended: BTreeMap<CommandTicket, (NodeName, EndedCommand)>,
     /// The node of the last result that was taken, if that says that a certificate is not valid at the node's date.
-    certificate_error: Option<NodeName>,
+    pub certificate_error: Option<NodeName>,
 }
 
 struct RunningCommand {
@@ -104,7 +104,7 @@ impl NodeCommands {
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
-        let words: Vec<_> = words.iter().map(|word| cluster.fill_in(word, node)).collect();
+        let words: Vec<_> = words.iter().map(|word| cluster.spawner.fill_in(word, node)).collect();
         let number = self.started + 1;
         if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;
@@ -165,10 +165,5 @@ impl NodeCommands {
         self.certificate_error =
             (has_validity_error(&ended.output) || has_validity_error(&ended.errors)).then_some(node);
         Some(ended)
-    }
-
-    /// Returns the node of the last result, once, if that says that a certificate is not valid at the node's date.
-    pub fn take_certificate_error(&mut self) -> Option<NodeName> {
-        self.certificate_error.take()
     }
 }

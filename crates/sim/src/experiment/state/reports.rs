@@ -16,7 +16,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
 use crate::cluster::RunError;
-use crate::experiment::state::{Experiment, OperationCommand, OperationTicket, StartedCommands, UnansweredOperations};
+use crate::experiment::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use crate::network::FaultId;
 
 /// A command, by its line number and its text.
@@ -46,7 +46,7 @@ pub struct Reports {
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     pub tested_workloads: BTreeSet<&'static str>,
     /// The lines of operations that were not answered in time although the script did not expect that.
-    unanswered: Vec<usize>,
+    pub unanswered: Vec<usize>,
     /// Whether a command has checked the answers of clients.
     pub has_judged_answers: bool,
 }
@@ -147,7 +147,7 @@ pub enum BufferedOutput {
 }
 
 /// A command after `!`, which must fail, while it is executed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ExpectedFailure {
     pub phase: Phase,
     pub has_failed: bool,
@@ -155,21 +155,6 @@ pub struct ExpectedFailure {
     pub shown: Vec<String>,
     /// How many lines of output it had.
     pub lines: usize,
-}
-
-impl ExpectedFailure {
-    /// Creates the record of a command of this phase that has not failed yet.
-    pub fn new(phase: Phase) -> Self {
-        Self { phase, has_failed: false, shown: Vec::new(), lines: 0 }
-    }
-
-    /// Counts a line of output, and keeps it if it is one of the first.
-    fn note_output(&mut self, line: &str) {
-        self.lines += 1;
-        if self.lines <= limits::STATE_LINES_SHOWN {
-            self.shown.push(line.to_owned());
-        }
-    }
 }
 
 /// The current command.
@@ -212,36 +197,6 @@ impl Experiment {
     pub fn expects_failure_now(&self) -> bool {
         self.reports.expected_failure.as_ref().is_some_and(|expected| expected.phase == Phase::Step)
     }
-
-    /// If output is kept back, adds the answer to an operation, which is awaited and printed in its turn. Returns
-    /// whether output is kept back.
-    pub fn buffer_answer(&mut self, ticket: OperationTicket, command: &OperationCommand) -> bool {
-        let buffer = self.reports.buffer.as_mut();
-        buffer.map(|buffer| buffer.push(BufferedOutput::Answer(ticket, command.clone()))).is_some()
-    }
-
-    /// If output is kept back, adds what commands at nodes print, which are waited for in their turn. Returns the commands
-    /// if no output is kept back.
-    pub fn buffer_commands(&mut self, commands: StartedCommands) -> Option<StartedCommands> {
-        match &mut self.reports.buffer {
-            Some(buffer) => {
-                buffer.push(BufferedOutput::AtNodes(commands));
-                None
-            }
-            None => Some(commands),
-        }
-    }
-}
-
-/// The results of the run so far.
-impl Experiment {
-    /// Returns the operations that were not answered, and that the script did not expect to fail. Returns `None` if
-    /// there are none.
-    pub fn unanswered(&self, script_name: &str) -> Option<UnansweredOperations> {
-        let lines = &self.reports.unanswered;
-        let first = lines.iter().min()?;
-        Some(UnansweredOperations { count: lines.len() as u64, first: format!("{script_name}:{first}") })
-    }
 }
 
 /// Output.
@@ -263,7 +218,10 @@ impl Experiment {
         self.reports.printed_outputs += u64::from(!matches!(output, CommandOutput::Transcribed(_)));
         let output = match (&mut self.reports.expected_failure, output) {
             (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
-                failure.note_output(&text);
+                failure.lines += 1;
+                if failure.lines <= limits::STATE_LINES_SHOWN {
+                    failure.shown.push(text.clone());
+                }
                 CommandOutput::Transcribed(text)
             }
             (_, output) => output,
@@ -286,7 +244,7 @@ impl Experiment {
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
     /// effect, which would say the same again.
     pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
-        self.cluster.switch().note_effect(fault);
+        self.cluster.switch.registry.note_effect(fault);
         self.refuse(warning)
     }
 
@@ -321,14 +279,14 @@ impl Experiment {
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
-        self.record_finding(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
+        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
     }
 
     /// [Reports](Self::report_finding) a finding that consists of one problem.
     pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
         let (check, text) = (&self.current_name(), problem.text.clone());
         let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
-        self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] })
+        self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] }, None)
     }
 
     fn current_name(&self) -> String {
@@ -336,13 +294,9 @@ impl Experiment {
     }
 
     /// [Reports](Self::report_finding) a finding of any kind.
-    pub fn report(&mut self, report: FailureReport<'_>) -> Result<(), RunError> {
-        self.record_finding(report, None)
-    }
-
-    fn record_finding(&mut self, report: FailureReport<'_>, program: Option<ProgramFailure>) -> Result<(), RunError> {
+    pub fn report(&mut self, report: FailureReport<'_>, program: Option<ProgramFailure>) -> Result<(), RunError> {
         let FailureReport { check, kind, text, frozen, problems } = report;
-        let certificate_error = self.node_commands.take_certificate_error();
+        let certificate_error = self.node_commands.certificate_error.take();
         if self.expects_failure() {
             return self.fail_as_expected(&frozen);
         }

@@ -12,6 +12,7 @@ use crate::cluster::{CrashAtCall, ServerProgram};
 pub const DEFAULT_SEED: u64 = 1;
 
 /// The settings of a run. The command line takes precedence over the script.
+#[derive(Default)]
 pub struct Settings {
     /// The seed of the command line.
     pub chosen_seed: Option<u64>,
@@ -49,24 +50,8 @@ impl Settings {
     /// Returns the default settings, with the seed and the protocol of the command line.
     pub fn new(seed: Option<u64>, protocol: Option<&'static Protocol>) -> Self {
         let first = protocol.unwrap_or(&PROTOCOLS[0]);
-        Self {
-            chosen_seed: seed,
-            date_line: None,
-            chosen_protocol: protocol,
-            server_program: ServerProgram::Protocol(first),
-            protocols: vec![first],
-            protocol_options: ProtocolOptions::default(),
-            leader_command: None,
-            members: BTreeSet::new(),
-            clients: BTreeSet::new(),
-            wants_evidence: false,
-            promises: BTreeMap::new(),
-            largest_link_delay: limits::DEFAULT_DELAY,
-            largest_disk_delay: Span(0),
-            wants_disks: false,
-            may_fail_reads: false,
-            crashes_at_calls: Vec::new(),
-        }
+        let (server_program, protocols) = (ServerProgram::Protocol(first), vec![first]);
+        Self { chosen_seed: seed, chosen_protocol: protocol, server_program, protocols, ..Self::default() }
     }
 
     /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line has one.
@@ -85,6 +70,6 @@ impl Settings {
     /// Returns the largest known delay of a message. It includes the delay of a sync, because a server may have to sync
     /// before it sends a message.
     pub fn largest_delay(&self) -> Span {
-        self.largest_link_delay + self.largest_disk_delay
+        self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay
     }
 }

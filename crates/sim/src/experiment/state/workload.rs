@@ -51,9 +51,8 @@ pub struct WorkloadRun {
     pub has_adapters: bool,
     /// What a server must take to be addressed.
     pub request_kinds: RequestKinds,
-    /// The number of clients that make requests before the end. `clients` may have more, because each server needs at
-    /// least one client for the final requests.
-    busy: usize,
+    /// `clients` may be more than this says, because each server needs at least one for the final requests.
+    pace: Pace,
     /// All requests so far, in the order in which they began.
     pub operations: Vec<Call>,
     /// The time before which requests may begin, except the final ones.
@@ -68,9 +67,6 @@ pub struct WorkloadRun {
     pub earlier_messages: u64,
     /// When the next request begins. `None` if no further request begins before the end.
     next: Option<Time>,
-    /// The average time between two requests.
-    interval: Span,
-    timeout: Span,
     rng: Dice,
     /// The number of begins and ends of requests so far.
     moments: u64,
@@ -118,6 +114,13 @@ pub struct Pace {
     pub timeout: Span,
 }
 
+impl Pace {
+    /// Returns a time that is uniform between 0 and twice the interval, so that the average is the interval.
+    fn random_interval(self, rng: &mut Dice) -> Span {
+        Span(rng.below(self.interval.unwrap_or_default().times(2).0 + 1))
+    }
+}
+
 /// The metrics of a workload that has ended.
 pub struct FinishedWorkload {
     pub name: &'static str,
@@ -136,14 +139,12 @@ impl WorkloadRun {
         pace: Pace,
     ) -> Self {
         let now = cluster.now();
-        let mut rng = Dice::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
+        let mut rng = Dice::new(Draw::of(cluster.seed).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
         let servers = servers.iter().cycle();
         let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
         let clients = clients.collect();
-        let interval = pace.interval.unwrap_or_default();
-        // Uniform between 0 and twice the interval, so that the average is the interval.
-        let first = now + drawn(interval.times(2), &mut rng);
+        let first = now + pace.random_interval(&mut rng);
         Self {
             kind,
             workload,
@@ -152,16 +153,14 @@ impl WorkloadRun {
             client_nodes: Vec::new(),
             has_adapters: false,
             request_kinds: RequestKinds::Nothing,
-            busy: pace.clients,
+            pace,
             operations: Vec::new(),
             until: now + pace.time,
             command: None,
             wrong_answers: Vec::new(),
             wrong_count: 0,
-            earlier_messages: cluster.server_messages(),
+            earlier_messages: cluster.endpoints.server_messages,
             next: pace.interval.map(|_| first),
-            interval,
-            timeout: pace.timeout,
             rng,
             moments: 0,
         }
@@ -174,7 +173,7 @@ impl WorkloadRun {
         let deadlines =
             self.clients.iter().filter_map(|client| client.pending.as_ref().map(|pending| pending.deadline));
         // If all clients are busy, the next request has to wait for an answer or a timeout.
-        let has_free_client = self.clients[..self.busy].iter().any(|client| client.pending.is_none());
+        let has_free_client = self.clients[..self.pace.clients].iter().any(|client| client.pending.is_none());
         if has_free_client { deadlines.chain(self.next).min() } else { deadlines.min() }
     }
 
@@ -257,7 +256,7 @@ impl WorkloadRun {
         is_last: bool,
     ) -> Result<(), RunError> {
         // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
-        let timeout = self.timeout.times(if is_last { 12 } else { 1 });
+        let timeout = self.pace.timeout.times(if is_last { 12 } else { 1 });
         self.send(cluster, client, request, is_last, timeout)
     }
 
@@ -278,7 +277,7 @@ impl WorkloadRun {
     /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
     /// `operations`.
     pub fn read_back(&mut self, cluster: &mut SimulatedCluster, client: usize, read: Json) -> Result<usize, RunError> {
-        self.send(cluster, client, read, true, self.timeout)?;
+        self.send(cluster, client, read, true, self.pace.timeout)?;
         Ok(self.operations.len() - 1)
     }
 
@@ -301,7 +300,7 @@ impl WorkloadRun {
         body["msg_id"] = msg_id.into();
         self.operations.push(Call {
             is_last,
-            event: cluster.next_event(),
+            event: cluster.trace.next_event(),
             ..Call::of_message(name, server, request, begun)
         });
         let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
@@ -321,7 +320,8 @@ impl WorkloadRun {
             self.next = None;
         }
         while let Some(next) = self.next.filter(|next| *next <= now) {
-            let free: Vec<_> = (0..self.busy).filter(|client| self.clients[*client].pending.is_none()).collect();
+            let free: Vec<_> =
+                (0..self.pace.clients).filter(|client| self.clients[*client].pending.is_none()).collect();
             if free.is_empty() {
                 break;
             }
@@ -331,13 +331,8 @@ impl WorkloadRun {
             were_any = true;
             // The interval counts from the time at which this request was due. So a late begin does not reduce the
             // rate.
-            self.next = Some(next + drawn(self.interval.times(2), &mut self.rng)).filter(|next| *next < self.until);
+            self.next = Some(next + self.pace.random_interval(&mut self.rng)).filter(|next| *next < self.until);
         }
         Ok(were_any)
     }
-}
-
-/// Returns a random span between 0 and `longest`.
-fn drawn(longest: Span, rng: &mut Dice) -> Span {
-    Span(rng.below(longest.0 + 1))
 }

@@ -53,7 +53,7 @@ fn delay(base: u64, jitter: u64) -> LinkFault {
 
 impl Bench {
     fn order(&mut self, name: &'static str, text: &str) -> FaultId {
-        self.switch.register(1, FaultCommand { line: LINE, name, text })
+        self.switch.registry.register(1, LINE, name, text)
     }
 
     fn put_as(&mut self, text: &str, ends: LinkEnds, filter: MessageFilter, fault: LinkFault) -> bool {
@@ -72,7 +72,7 @@ impl Bench {
 
     fn cut(&mut self, ends: LinkEnds) -> bool {
         let order = self.order("cut", "cut");
-        self.switch.cut(ends, LinkCut { id: order, layer: CutLayer::Pair, stopped: 0 })
+        self.switch.cut(ends, order, CutLayer::Pair, 0)
     }
 
     fn send_as(&mut self, send_kind: SendKind, (from, to): LinkEnds, now: u64, kind: &str) -> SendResult {
@@ -102,7 +102,7 @@ impl Bench {
     }
 
     fn idle(&mut self) -> Vec<String> {
-        self.switch.take_unused_faults().into_iter().map(|idle| idle.warning.frozen()).collect()
+        self.switch.registry.take_unused().into_iter().map(|idle| idle.warning.frozen()).collect()
     }
 }
 
@@ -187,10 +187,7 @@ fn mending_all_links_of_a_node_leaves_the_others_cut_and_a_partition_too() {
     }
     let order = bench.order("partition", "partition");
     bench.switch.begin_partition(order, |_| false);
-    assert!(
-        bench.switch.cut(BA, LinkCut { id: order, layer: CutLayer::Partition, stopped: 0 }),
-        "it was open in this layer"
-    );
+    assert!(bench.switch.cut(BA, order, CutLayer::Partition, 0), "it was open in this layer");
     bench.switch.mend_links_of(A);
     assert!(!bench.switch.is_cut_one_way(AB) && bench.switch.is_cut_one_way(BA) && bench.switch.is_cut_one_way((B, C)));
     assert!(bench.switch.mend(BA) && !bench.switch.is_cut_one_way(BA), "a link is mended in both layers");
@@ -201,15 +198,15 @@ fn a_partition_is_in_force_until_it_is_healed_and_cuts_what_joins() {
     let mut bench = Bench::default();
     let first = bench.order("partition", "partition 1 | 2");
     bench.switch.begin_partition(first, |_| false);
-    assert_eq!(bench.switch.partition(), Some(first));
+    assert_eq!(bench.switch.partition, Some(first));
     let second = bench.order("partition", "partition 1 2 | 3");
     bench.switch.begin_partition(second, |_| false);
-    assert_eq!(bench.switch.partition(), Some(second));
+    assert_eq!(bench.switch.partition, Some(second));
     assert_eq!(bench.idle(), ["`partition` did nothing: no message came to it while it was in force"]);
-    assert!(bench.switch.cut(AB, LinkCut { id: second, layer: CutLayer::Partition, stopped: 0 }));
+    assert!(bench.switch.cut(AB, second, CutLayer::Partition, 0));
     assert_eq!(bench.fates(&["write"]), "c");
     bench.switch.heal();
-    assert_eq!((bench.switch.partition(), bench.idle(), bench.fates(&["write"])), (None, vec![], ".".to_owned()));
+    assert_eq!((bench.switch.partition, bench.idle(), bench.fates(&["write"])), (None, vec![], ".".to_owned()));
 }
 
 #[test]
@@ -436,7 +433,7 @@ fn each_fault_counts_what_it_touches() {
         let name = name_of(fault);
         let text = format!("`{name}` did nothing: no message came to it while it was in force");
         let idle = |bench: &Bench| {
-            bench.switch.unused_faults().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
+            bench.switch.registry.unused_so_far().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
         };
         assert_eq!(idle(&bench), [text.clone(), text], "{name}");
         bench.send(AB, 0, kinds);

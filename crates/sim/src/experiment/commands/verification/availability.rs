@@ -58,7 +58,7 @@ fn groups_of_clients(experiment: &Experiment) -> Vec<(NodeName, Vec<NodeName>)> 
     let faulty: BTreeSet<_> = faulty.map(|(ends, _)| ends).collect();
     let is_well = |server: &NodeName| {
         let has_sound_disk = !cluster.has_disk_fault(*server) && !cluster.has_damaged_disk(*server);
-        let runs = cluster.is_alive(*server) && !cluster.is_paused(*server);
+        let runs = cluster.is_running(*server);
         runs && has_sound_disk && !cluster.has_pending_fault(*server)
     };
     let servers: Vec<_> = experiment.servers_taking(RequestKinds::NodeProtocol).into_iter().filter(is_well).collect();
