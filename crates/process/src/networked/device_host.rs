@@ -96,7 +96,7 @@ impl NetworkDevice for NetworkedHost {
             command.arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?);
             let child = command.stderr(apart.as_ref().unwrap_or(&output).try_clone()?).spawn()?;
-            std::io::Result::Ok(NodeCommand::of_child(child, [output].into_iter().chain(apart).collect()))
+            std::io::Result::Ok(NodeCommand::Process { child, files: [output].into_iter().chain(apart).collect() })
         };
         start().map_err(SystemError::while_trying(|| format!("run `{}`", words.join(" "))))
     }

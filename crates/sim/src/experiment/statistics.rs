@@ -120,10 +120,7 @@ struct BegunOperation {
 
 impl Gathered {
     fn begin(&mut self, at: Time, client: NodeName, operation: &Operation) {
-        let is_get = match operation {
-            Operation::Get { .. } => true,
-            Operation::Put { .. } | Operation::Cas { .. } => false,
-        };
+        let is_get = matches!(operation, Operation::Get { .. });
         let before = self.open.insert(client, BegunOperation { at, is_get });
         assert!(before.is_none(), "{client} has two operations under way");
     }
@@ -183,11 +180,7 @@ impl Observer for Statistics {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut gathered = self.0.borrow_mut();
         match event {
-            Event::Node(node, event) => {
-                if matches!(event, NodeEvent::Started { .. }) {
-                    gathered.start(header.at, *node);
-                }
-            }
+            Event::Node(node, NodeEvent::Started { .. }) => gathered.start(header.at, *node),
             Event::Operation(client, event) => match event {
                 OperationEvent::Invoked(operation) => gathered.begin(header.at, *client, operation),
                 OperationEvent::Completed { completion, requests: _ } => gathered.end(header.at, *client, completion),
@@ -197,6 +190,7 @@ impl Observer for Statistics {
             Event::Stopped { .. } | Event::End { .. } => gathered.conclude(header.at),
             Event::Begun { .. }
             | Event::Script(_)
+            | Event::Node(..)
             | Event::Message(..)
             | Event::Outside { .. }
             | Event::Connection(..)

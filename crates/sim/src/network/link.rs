@@ -36,11 +36,11 @@ pub fn is_between_clients((from, to): LinkEnds) -> bool {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
     /// The faults in force. Kinds without faults are absent.
-    faults: BTreeMap<FaultKind, FaultSet>,
+    pub faults: BTreeMap<FaultKind, FaultSet>,
     /// Whether a fault for a limited number of messages has applied to the last of them, and is to be cleared.
     pub has_used_up: bool,
-    /// The number of cuts so far; see [`Link::epoch`].
-    epoch: u32,
+    /// The number of cuts so far.
+    pub epoch: u32,
     /// The time at which the last message has left the sender, if a rate is in force. The next message leaves after it.
     pub busy_until: Time,
     /// The latest arrival of a message, before which later ones do not arrive.
@@ -178,26 +178,17 @@ impl Link {
 
     /// Counts the messages as an effect of every cut in force, since each cut alone would have stopped them.
     pub fn count_cut_effect(&self, messages: u64, registry: &mut FaultRegistry) {
-        for fault in CUTS.iter().filter_map(|kind| self.of_kind(*kind)).flat_map(FaultSet::iter) {
+        for fault in CUTS.iter().filter_map(|kind| self.faults.get(kind)).flat_map(FaultSet::iter) {
             registry.count_effect(fault.id, messages);
         }
     }
 
-    /// Returns the epoch: the number of cuts so far.
-    pub fn epoch(&self) -> u32 {
-        self.epoch
-    }
-
-    pub fn has_no_faults(&self) -> bool {
-        self.faults.is_empty()
-    }
-
     pub fn is_cut(&self) -> bool {
-        CUTS.iter().any(|kind| self.of_kind(*kind).is_some())
+        CUTS.iter().any(|kind| self.faults.contains_key(kind))
     }
 
     pub fn is_cut_by(&self, layer: CutLayer) -> bool {
-        self.of_kind(FaultKind::Cut(layer)).is_some()
+        self.faults.contains_key(&FaultKind::Cut(layer))
     }
 
     /// Returns whether a hold applies to the whole link.
@@ -205,23 +196,14 @@ impl Link {
         self.whole_hold().is_some()
     }
 
-    /// Returns the faults of one kind, if there are any.
-    pub fn of_kind(&self, kind: FaultKind) -> Option<&FaultSet> {
-        self.faults.get(&kind)
-    }
-
-    pub fn of_kind_mut(&mut self, kind: FaultKind) -> Option<&mut FaultSet> {
-        self.faults.get_mut(&kind)
-    }
-
     /// Returns the hold of the whole link.
     fn whole_hold(&self) -> Option<&ActiveFault> {
-        self.of_kind(FaultKind::Filter)?.for_whole_link().filter(|fault| fault.rule.is_hold())
+        self.faults.get(&FaultKind::Filter)?.for_whole_link().filter(|fault| fault.rule.is_hold())
     }
 
     /// Returns the rate in force, in bits per second, and its command.
     pub fn rate(&self) -> Option<(u64, FaultId)> {
-        let fault = self.of_kind(FaultKind::Rate)?.iter().min_by_key(|fault| fault.precedence)?;
+        let fault = self.faults.get(&FaultKind::Rate)?.iter().min_by_key(|fault| fault.precedence)?;
         if let LinkFault::Rate(bits_per_second) = fault.rule.fault { Some((bits_per_second, fault.id)) } else { None }
     }
 

@@ -128,7 +128,8 @@ impl Switch {
     /// Returns whether such a message would be held at the end of its link if no fault changes until then.
     #[must_use]
     pub fn would_hold(&self, ends: LinkEnds, kind: &str, hold_bypass: HoldBypass) -> bool {
-        self.links.get(ends).is_some_and(|link| link.would_hold(kind, hold_bypass))
+        let filter = self.links.get(ends).and_then(|link| link.newest_filter(kind, applies_at_arrival));
+        hold_bypass == HoldBypass::None && matches!(filter, Some((_, FilterAction::Hold)))
     }
 }
 
@@ -192,10 +193,10 @@ impl Link {
         Admission { mut hold_bypass, mut let_through }: Admission,
         registry: &mut FaultRegistry,
     ) -> SendResult {
-        if self.has_no_faults() {
+        if self.faults.is_empty() {
             // The usual case, without any draws.
             let arrival = self.arrival(message, None, registry);
-            return SendResult::Passes(Transit { epoch: self.epoch(), arrival, copy: None, hold_bypass, let_through });
+            return SendResult::Passes(Transit { epoch: self.epoch, arrival, copy: None, hold_bypass, let_through });
         }
         // All faults draw before one of them decides. So `loss` changes no later draw of `delay`, and a script from
         // which a fault is removed still fails in the same way.
@@ -241,7 +242,7 @@ impl Link {
         if let_through {
             hold_bypass = HoldBypass::Reported;
         }
-        SendResult::Passes(Transit { epoch: self.epoch(), arrival, copy, hold_bypass, let_through })
+        SendResult::Passes(Transit { epoch: self.epoch, arrival, copy, hold_bypass, let_through })
     }
 
     /// Returns when a message arrives that is sent now: never before a message that was sent earlier, unless its delay
@@ -296,12 +297,6 @@ impl Link {
             }
         }
     }
-
-    /// Returns whether [`Link::arrive`] would hold a message if no fault changes until then.
-    pub fn would_hold(&self, kind: &str, hold_bypass: HoldBypass) -> bool {
-        let action = self.newest_filter(kind, applies_at_arrival).map(|(_, action)| action);
-        hold_bypass == HoldBypass::None && action == Some(FilterAction::Hold)
-    }
 }
 
 /// Returns whether a filter applies at the end of the link. `drop` only applies to messages when they are sent.
@@ -354,13 +349,13 @@ impl Link {
     ) -> Option<(DecidingFault<'m>, FilterAction)> {
         let action = |rule: &FaultRule| if let LinkFault::Filter(action) = rule.fault { Some(action) } else { None };
         let is_selected = |rule: &FaultRule| action(rule).is_some_and(|action| which(action, rule));
-        let filter = self.of_kind(FaultKind::Filter)?.deciding(message_type, is_selected)?;
+        let filter = self.faults.get(&FaultKind::Filter)?.deciding(message_type, is_selected)?;
         Some((DecidingFault::of(filter, message_type), action(&filter.rule)?))
     }
 
     /// Draws for a message, and returns the fault of this kind that decides.
     fn draw<'m>(&mut self, kind: FaultKind, message_type: &'m str) -> Option<DrawnFault<'m>> {
-        let (fault, draw) = self.of_kind_mut(kind)?.draw(message_type)?;
+        let (fault, draw) = self.faults.get_mut(&kind)?.draw(message_type)?;
         Some(DrawnFault { deciding: DecidingFault::of(fault, message_type), draw })
     }
 
@@ -377,7 +372,7 @@ impl Link {
     /// fault for the next few messages.
     fn count_decision(&mut self, deciding: DecidingFault<'_>, has_effect: bool, registry: &mut FaultRegistry) {
         registry.count_message(deciding.id, has_effect);
-        let faults = self.of_kind_mut(FaultKind::of(deciding.fault)).expect("the fault is in force");
+        let faults = self.faults.get_mut(&FaultKind::of(deciding.fault)).expect("the fault is in force");
         // The fault stays in force until all others have decided about the message.
         self.has_used_up |= faults.count_down(deciding.message_type, deciding.precedence);
     }

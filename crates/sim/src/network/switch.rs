@@ -197,7 +197,7 @@ impl Switch {
     #[must_use]
     pub fn picks_messages(&self, ends: LinkEnds) -> bool {
         let kinds = [FaultKind::Filter, FaultKind::Loss, FaultKind::Duplicate, FaultKind::Reorder, FaultKind::Rate];
-        self.links.get(ends).is_some_and(|link| kinds.iter().any(|kind| link.of_kind(*kind).is_some()))
+        self.links.get(ends).is_some_and(|link| kinds.iter().any(|kind| link.faults.contains_key(kind)))
     }
 
     /// Returns whether this direction has a rate.
@@ -215,7 +215,7 @@ impl Switch {
     /// Returns the epoch of this direction: the number of its cuts so far.
     #[must_use]
     pub fn epoch(&self, ends: LinkEnds) -> u32 {
-        self.links.get(ends).map_or(0, Link::epoch)
+        self.links.get(ends).map_or(0, |link| link.epoch)
     }
 
     /// Returns whether this direction is held as a whole.

@@ -22,8 +22,6 @@ pub(super) struct DiskFaults {
     changed: Option<usize>,
     /// The line of the last `flip`. A supervised program may read the changed byte at any time.
     flipped: Option<usize>,
-    /// The file that `flip` has just replaced by a copy.
-    detached: Option<String>,
 }
 
 impl DiskFaults {
@@ -109,7 +107,7 @@ impl NodeDisk {
             let _access = files.owner_access();
             let is_chosen = |(path, length): &(String, u64)| offset < *length && pattern.matches(path);
             if let Some((path, _)) = files.all_files()?.into_iter().find(is_chosen) {
-                self.faults.detached = files.detach(&path)?.then(|| path.clone());
+                self.detached_file = files.detach(&path)?.then(|| path.clone());
                 files.flip(&path, offset)?;
                 (self.is_damaged, self.has_gaps) = (true, true);
                 (self.faults.changed, self.faults.flipped) = (Some(line), Some(line));
@@ -117,11 +115,6 @@ impl NodeDisk {
             }
         }
         Ok(None)
-    }
-
-    /// Returns the file that the last `flip` has replaced by a copy, to spare a hard link outside the directory.
-    pub fn take_detached_file(&mut self) -> Option<String> {
-        self.faults.detached.take()
     }
 
     /// Returns whether the next crash is torn.
@@ -150,7 +143,7 @@ impl NodeDisk {
         if offset >= reported.min(found) {
             return Ok(Vec::from_iter(flip.unused("flip", NoEffect::NoSuchByte)));
         }
-        self.faults.detached = self.files.detach(file.as_str())?.then(|| file.to_string());
+        self.detached_file = self.files.detach(file.as_str())?.then(|| file.to_string());
         self.files.flip(file.as_str(), offset)?;
         (self.is_damaged, self.has_gaps) = (true, true);
         self.faults.changed = Some(flip.line);

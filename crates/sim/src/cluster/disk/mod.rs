@@ -44,6 +44,8 @@ pub struct NodeDisk {
     pub program: ProgramDisk,
     lengths: BTreeMap<FileName, FileLength>,
     faults: DiskFaults,
+    /// The file that the last `flip` has replaced by a copy, to spare a hard link outside the directory.
+    pub detached_file: Option<String>,
     /// The end of the last sync that a slow disk has begun.
     busy_until: Time,
     /// The effects that wait for syncs of a slow disk, in order. While the node dies, also those that the crash has cut
@@ -207,25 +209,18 @@ impl NodeDisk {
         let _access = self.files.owner_access();
         // What the slow disk had not finished is lost with the node.
         self.busy_until = Time(0);
+        if matches!(death, Death::Refused | Death::Ended) {
+            self.note_cuts()?;
+        } else {
+            self.check_lengths()?;
+        }
         let mut left = match death {
-            Death::Refused | Death::Ended => {
-                self.note_cuts()?;
-                DiskAfterCrash::default()
-            }
-            Death::Killed => {
-                self.check_lengths()?;
-                DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..DiskAfterCrash::default() }
-            }
-            Death::Crashed => {
-                self.check_lengths()?;
-                DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..self.lose_power() }
-            }
+            Death::Refused | Death::Ended => DiskAfterCrash::default(),
+            Death::Killed => DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..Default::default() },
+            Death::Crashed => DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..self.lose_power() },
             // The node has executed the whole step, and may have written for outputs that never happened. That is no
             // unreported data.
-            Death::CrashedAfter { .. } | Death::CrashedWaiting => {
-                self.check_lengths()?;
-                self.lose_power()
-            }
+            Death::CrashedAfter { .. } | Death::CrashedWaiting => self.lose_power(),
         };
         let lengths = &self.lengths;
         // Files and bytes that the node has not reported are removed after any death.

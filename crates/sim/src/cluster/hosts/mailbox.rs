@@ -66,6 +66,6 @@ impl SupervisorMailbox {
     /// command, which may exit in that same step.
     pub(crate) fn expect_command(&mut self, number: u64) -> NodeCommand {
         let exit = self.commands.entry(number).or_default().clone();
-        NodeCommand::supervised(number, self.output_directory.clone(), exit)
+        NodeCommand::Supervised(number, self.output_directory.clone(), exit)
     }
 }

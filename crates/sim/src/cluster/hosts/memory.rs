@@ -35,7 +35,14 @@ impl Spawner for InMemory {
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
         let NodeStart { name, program, files, lines, .. } = node;
-        let program = in_memory_program(name.is_server(), program)?;
+        let program = match (name.is_server(), program) {
+            (false, program) => Ok(node::client(program.consistency())),
+            (true, ServerProgram::Protocol(protocol)) => Ok(node::server(protocol)),
+            (true, ServerProgram::User(spec)) => Err(SystemError {
+                attempt: format!("run `{}` in memory", spec.words.join(" ")),
+                source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
+            }),
+        }?;
         let storage = match (name.is_server(), files) {
             (true, NodeFiles::Memory(directory)) => {
                 let place = FileName::log().to_string();
@@ -45,17 +52,6 @@ impl Spawner for InMemory {
             (true, NodeFiles::Folder(_)) | (false, _) => None,
         };
         Ok(Box::new(MemoryHost::new(name, program, storage, lines)))
-    }
-}
-
-fn in_memory_program(is_server: bool, program: &ServerProgram) -> Result<Program, SystemError> {
-    match (is_server, program) {
-        (false, program) => Ok(node::client(program.consistency())),
-        (true, ServerProgram::Protocol(protocol)) => Ok(node::server(protocol)),
-        (true, ServerProgram::User(spec)) => Err(SystemError {
-            attempt: format!("run `{}` in memory", spec.words.join(" ")),
-            source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
-        }),
     }
 }
 

@@ -64,7 +64,7 @@ impl SimulatedCluster {
         &mut self,
         name: NodeName,
         part: Part,
-        piece_of: impl Fn(InspectOk) -> Option<Vec<T>>,
+        piece_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, RunError> {
         // The host is taken out of the node, because `read_part` needs the cluster as well, for the number of the
         // question.
@@ -80,7 +80,7 @@ impl SimulatedCluster {
         &mut self,
         host: &mut dyn Host,
         part: Part,
-        piece_of: impl Fn(InspectOk) -> Option<Vec<T>>,
+        piece_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, ProtocolError> {
         let mut all = Vec::new();
         loop {

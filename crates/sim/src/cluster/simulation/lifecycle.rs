@@ -247,18 +247,6 @@ impl SimulatedCluster {
         Ok(program.map(|program| program.start_command(words, errors)).transpose()?)
     }
 
-    /// Ends a command that still runs at a node.
-    ///
-    /// # Errors
-    /// If the node broke the protocol, or died.
-    pub fn end_command(&mut self, name: NodeName, command: &NodeCommand) -> Result<(), RunError> {
-        match command.number() {
-            Some(number) => self.order(name, &SupervisorOrder::KillCommand { number }),
-            // This one ends when it is dropped.
-            None => Ok(()),
-        }
-    }
-
     /// Returns the result of a command that has run at a node. What it has left in the background continues, and writes
     /// to the log of the node.
     ///
@@ -273,7 +261,7 @@ impl SimulatedCluster {
     }
 
     /// Gives the supervisor of a program with a network a control message. The program does not get it.
-    pub(super) fn order(&mut self, name: NodeName, order: &SupervisorOrder) -> Result<(), RunError> {
+    pub(crate) fn order(&mut self, name: NodeName, order: &SupervisorOrder) -> Result<(), RunError> {
         let payload = &Payload::text("order", &order.to_json());
         self.step(name, None, StepInput::Input(AnyInput::Message { from: name, payload }))
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::trace::{Event, NodeEvent};
-use splitbrain_core::wire::supervisor::NOT_STARTED;
+use splitbrain_core::wire::supervisor::{NOT_STARTED, SupervisorOrder};
 use splitbrain_logs::has_validity_error;
 
 use crate::cluster::{CommandResult, ErrorStream, NodeCommand, RunError, SimulatedCluster};
@@ -135,7 +135,10 @@ impl NodeCommands {
             } else if running.command.has_ended()? {
                 ends.push((ticket, None));
             } else if cluster.present() >= running.deadline {
-                cluster.end_command(running.node, &running.command)?;
+                // Any other command ends when it is dropped.
+                if let NodeCommand::Supervised(number, ..) = running.command {
+                    cluster.order(running.node, &SupervisorOrder::KillCommand { number })?;
+                }
                 ends.push((ticket, Some(CommandEnd::TimedOut(running.limit))));
             }
         }

@@ -15,16 +15,16 @@ use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::supervisor::{CommandExit, output_files};
 
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
-pub struct NodeCommand(Running);
-
-enum Running {
+pub enum NodeCommand {
+    /// A command in real time.
     Process {
+        /// A child of the master.
         child: Child,
         /// Its standard output, and its standard error if that has a file of its own.
         files: Vec<File>,
     },
-    /// A command that the supervisor of the node runs, with its output files in `directory`.
-    Supervised { number: u64, directory: PathBuf, exit: ExitSlot },
+    /// A command that the supervisor of the node runs: its number, the directory of its output files, and its exit.
+    Supervised(u64, PathBuf, ExitSlot),
 }
 
 /// Where a node's host puts the exit of a command when the supervisor reports it in a
@@ -58,32 +58,14 @@ pub enum ErrorStream {
 const OUTPUT_BYTES: u64 = 1 << 20;
 
 impl NodeCommand {
-    /// Returns a command that runs as a child of the master. `files` has its standard output, and its standard error if
-    /// that is separate.
-    #[must_use]
-    pub fn of_child(child: Child, files: Vec<File>) -> Self {
-        Self(Running::Process { child, files })
-    }
-
-    /// Returns a command that the supervisor of a node runs under this number, with its output files in `directory`.
-    #[must_use]
-    pub fn supervised(number: u64, directory: PathBuf, exit: ExitSlot) -> Self {
-        Self(Running::Supervised { number, directory, exit })
-    }
-
-    /// Returns the number of the command, if the supervisor of a node runs it.
-    pub fn number(&self) -> Option<u64> {
-        if let Running::Supervised { number, .. } = self.0 { Some(number) } else { None }
-    }
-
     /// Returns whether the command has ended.
     ///
     /// # Errors
     /// The kernel has no exit status for the command.
     pub fn has_ended(&mut self) -> Result<bool, SystemError> {
-        let child = match &mut self.0 {
-            Running::Process { child, .. } => child,
-            Running::Supervised { exit, .. } => return Ok(exit.get().is_some()),
+        let child = match self {
+            Self::Process { child, .. } => child,
+            Self::Supervised(.., exit) => return Ok(exit.get().is_some()),
         };
         let status = child.try_wait().map_err(SystemError::while_trying(|| "wait for a command".to_owned()))?;
         Ok(status.is_some())
@@ -100,13 +82,13 @@ impl NodeCommand {
 
     fn read(&mut self) -> io::Result<(CommandResult, Option<LateOutput>)> {
         let with_length = |file: File| file.metadata().map(|metadata| (file, metadata.len()));
-        let (code, files, group) = match &mut self.0 {
-            Running::Process { child, files } => {
+        let (code, files, group) = match self {
+            Self::Process { child, files } => {
                 let code = child.try_wait()?.map(|status| status.code().unwrap_or(1));
                 let files = std::mem::take(files).into_iter().map(with_length).collect::<io::Result<Vec<_>>>()?;
                 (code, files, code.map(|_| group_of(child)))
             }
-            Running::Supervised { number, directory, exit } => {
+            Self::Supervised(number, directory, exit) => {
                 let mut lengths = exit.get().into_iter().flat_map(|exit| &exit.output_lengths);
                 let mut files = Vec::new();
                 for file in output_files(*number).iter().filter_map(|name| File::open(directory.join(name)).ok()) {
@@ -135,7 +117,7 @@ fn group_of(child: &Child) -> Pid {
 
 impl Drop for NodeCommand {
     fn drop(&mut self) {
-        if let Running::Process { child, .. } = &mut self.0
+        if let Self::Process { child, .. } = self
             && let Ok(None) = child.try_wait()
         {
             let group = group_of(child);
