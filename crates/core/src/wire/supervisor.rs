@@ -61,7 +61,7 @@ impl SupervisorOrder {
 
 /// Something that happened in a supervised node during a step.
 ///
-/// `Output::report_events` in splitbrain-supervisor writes it, and `SteppedHost::handle_event` in splitbrain-process
+/// `Output::report_events` in splitbrain-supervisor writes it, and `SupervisorMailbox::handle_event` in splitbrain-sim
 /// acts on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
