@@ -84,13 +84,13 @@ static THROWING: Protocol = Protocol {
     },
 };
 
-fn run<R: Observer + 'static>(script: &str, readers: impl IntoIterator<Item = R>) -> Run {
+fn run(script: &str, readers: Vec<Box<dyn Observer>>) -> Run {
     in_memory::run(script, Setup { protocol: &THROWING, form: OutputForm::Transcript, spawner: InMemory }, readers)
 }
 
 /// Runs a script without observers.
 fn run_alone(script: &str) -> Run {
-    run(script, None::<TraceLines>)
+    run(script, Vec::new())
 }
 
 /// Starts two servers without the message `members`, which a thrower refuses. Server 1 joins while server 0 is dead,
@@ -109,7 +109,7 @@ fn its_messages_go_through_the_network() {
 fn with_an_observer_of_lines_its_messages_are_written_as_lines() {
     let script = format!("{ONE_WAY}put 2 a 1\nwait 10ms\n");
     let (writer, lines) = TraceLines::in_memory();
-    let with_lines = run(&script, Some(writer));
+    let with_lines = run(&script, vec![Box::new(writer)]);
     assert_eq!(with_lines.out, run_alone(&script).out);
     let thrown = lines.text().lines().filter(|line| line.contains(r#""body":{"type":"ball"}"#)).count();
     assert!(thrown > 10, "{thrown} lines hold a ball");

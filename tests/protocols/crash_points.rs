@@ -10,7 +10,7 @@ use serde_json::Value;
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::machine::Output;
 use splitbrain_core::store::Operation;
-use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, OperationEvent, ScriptEvent};
+use splitbrain_core::trace::{Death, Event, EventHeader, Interest, NodeEvent, Observer, OperationEvent, ScriptEvent};
 use splitbrain_core::wire::Completion;
 use splitbrain_explore::planted::{Bug, planted};
 use splitbrain_process::Processes;
@@ -101,8 +101,8 @@ impl Observer for Witness {
         Ok(())
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }
 
@@ -132,7 +132,7 @@ impl Point {
         let seen = Rc::default();
         let witness = Witness { server: server_name, seen: Rc::clone(&seen) };
         let setup = Setup { protocol, form: OutputForm::Plain, spawner };
-        let run = run(&script(server, outputs), setup, Some(witness));
+        let run = run(&script(server, outputs), setup, vec![Box::new(witness)]);
         Self { outputs, server: server_name, run, seen: seen.take() }
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use serde_json::Value;
 use splitbrain_core::base::{NodeName, SystemError, limits};
-use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_core::trace::{Event, EventHeader, Interest, NodeEvent, Observer};
 use splitbrain_protocols::Protocol;
 use test_series::one_of;
 
@@ -50,8 +50,8 @@ impl Observer for Pieces {
         Ok(())
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }
 

@@ -1,7 +1,6 @@
 //! Checks that each fault in the table of commands is in `docs/faults.md`, and has scripts in which it has an effect.
 
 use splitbrain_core::base::Verdict;
-use splitbrain_core::trace::TraceHash;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script::CommandInfo;
 use splitbrain_sim::cluster::{Capabilities, InMemory, Runtime};
@@ -112,7 +111,7 @@ fn effects(text: &str, without: &CommandInfo) -> (Verdict, Vec<String>) {
     let is_named = |protocol: &&Protocol| text.contains(&format!("protocol={}", protocol.name));
     let protocol = PROTOCOLS.iter().find(is_named).unwrap_or(&PROTOCOLS[0]);
     let setup = Setup { protocol, form: OutputForm::Transcript, spawner: InMemory };
-    let Run { verdict, out, err } = in_memory::run(text, setup, Vec::<TraceHash>::new());
+    let Run { verdict, out, err } = in_memory::run(text, setup, Vec::new());
     assert!(!err.contains("error:"), "{err}");
     let is_echo = |line: &str| line.split_once(' ').is_some_and(|(_, command)| gives(without, command));
     // Warnings about faults without effect are left out, because they also differ if the fault has none.

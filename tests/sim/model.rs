@@ -22,7 +22,6 @@ use script::generate;
 use shrink::shrink;
 use specification::{Objection, judge};
 use splitbrain_core::base::Verdict;
-use splitbrain_core::trace::TraceHash;
 use splitbrain_protocols::PROTOCOLS;
 use splitbrain_script::{Source, parse};
 use splitbrain_sim::cluster::InMemory;
@@ -43,11 +42,8 @@ fn scripts() -> u64 {
 
 /// Returns what a script prints in memory.
 fn output_in_memory(text: &str) -> String {
-    let run = in_memory::run(
-        text,
-        Setup { protocol: &PROTOCOLS[0], form: OutputForm::Plain, spawner: InMemory },
-        None::<TraceHash>,
-    );
+    let run =
+        in_memory::run(text, Setup { protocol: &PROTOCOLS[0], form: OutputForm::Plain, spawner: InMemory }, Vec::new());
     assert!(run.verdict == Verdict::Passed, "{text}\n{}", run.err);
     run.out
 }

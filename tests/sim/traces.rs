@@ -28,7 +28,7 @@ fn gossip<S: Spawner>(form: OutputForm, spawner: S) -> Setup<S> {
 /// Runs a script with an observer of its lines, and returns the run with its hash.
 fn traced(text: &str, form: OutputForm, spawner: impl Spawner + 'static) -> (Run, TraceHash) {
     let hash = TraceHash::default();
-    (run(text, gossip(form, spawner), Some(hash.clone())), hash)
+    (run(text, gossip(form, spawner), vec![Box::new(hash.clone())]), hash)
 }
 
 /// Without an observer of lines, messages are not encoded. The transcript has times, losses and changes, and so shows
@@ -39,7 +39,7 @@ fn memory_without_lines_prints_what_memory_with_lines_prints() {
     for (path, text) in scripts() {
         for form in [OutputForm::Plain, OutputForm::Transcript] {
             let (with_lines, _) = traced(&text, form, InMemory);
-            let without_lines = run(&text, gossip(form, InMemory), None::<TraceHash>);
+            let without_lines = run(&text, gossip(form, InMemory), Vec::new());
             assert_eq!(with_lines.out, without_lines.out, "{}", path.display());
             assert_eq!(with_lines.err, without_lines.err, "{}", path.display());
         }
@@ -57,7 +57,7 @@ fn servers_that_hold_nothing_are_stable_at_once_wherever_they_live() {
     let runs = [
         traced(text, OutputForm::Transcript, processes(&folder)).0,
         traced(text, OutputForm::Transcript, InMemory).0,
-        run(text, gossip(OutputForm::Transcript, InMemory), None::<TraceHash>),
+        run(text, gossip(OutputForm::Transcript, InMemory), Vec::new()),
     ];
     for run in runs {
         assert_eq!((run.verdict, run.out.as_str()), (Verdict::Passed, expected), "{}", run.err);

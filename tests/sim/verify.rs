@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::machine::Output;
-use splitbrain_core::trace::Observer;
 use splitbrain_explore::planted::{BUGS, Bug, planted};
 use splitbrain_protocols::{Consistency, Protocol, gossip, multi_paxos, raft};
 use splitbrain_sim::cluster::InMemory;
@@ -20,7 +19,7 @@ use crate::support::messages::{assert_output, message};
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
     let setup = in_memory::Setup { protocol, form: OutputForm::Plain, spawner: InMemory };
-    let in_memory::Run { verdict, out, err } = in_memory::run(script, setup, Vec::<Box<dyn Observer>>::new());
+    let in_memory::Run { verdict, out, err } = in_memory::run(script, setup, Vec::new());
     (verdict, out + &err)
 }
 

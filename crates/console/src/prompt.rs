@@ -195,8 +195,8 @@ impl Session {
         runner.expect_verify();
         runner.expect_disk_faults(true);
         let summary = CommandSummary::default();
-        runner.add_observer(transcript);
-        runner.add_observer(summary.clone());
+        runner.add_observer(Box::new(transcript));
+        runner.add_observer(Box::new(summary.clone()));
         let session = Self {
             runner,
             parser: LineParser::new(&TABLE),

@@ -91,7 +91,7 @@ impl PointRunner<'_> {
         let recorder = CrashRecorder { run: Rc::clone(&run), plan: self.script.plan.clone(), ..Default::default() };
         let spawner = Box::new(self.processes.for_next_run()?);
         let options = RunOptions { on_finding, ..RunOptions::silent(spawner, self.interruption) };
-        let outcome = run_script(script, options, [recorder]);
+        let outcome = run_script(script, options, vec![Box::new(recorder)]);
         if self.interruption.early_end().is_some() {
             return Ok(None);
         }

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use splitbrain_core::base::{Dice, Draw, Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Setup};
-use splitbrain_core::trace::{Death, Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
+use splitbrain_core::trace::{Death, Event, EventHeader, Interest, Measure, NodeEvent, Observer, ServerActivity};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Inspect, InspectOk, ReadMode};
 use splitbrain_protocols::invariants::{
@@ -232,8 +232,8 @@ impl<S: ProtocolUnderTest> Observer for InvariantChecker<S> {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures, Interest::Servers]
     }
 
     fn watch(&mut self, _at: Time, server: NodeName, activity: &ServerActivity<'_>) {
@@ -245,10 +245,6 @@ impl<S: ProtocolUnderTest> Observer for InvariantChecker<S> {
             }
             ServerActivity::Synced => checker.sync(index),
         });
-    }
-
-    fn wants_servers(&self) -> bool {
-        true
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use splitbrain_core::base::{SystemError, Time, counted};
-use splitbrain_core::trace::{Event, EventHeader, Measure, Observer, is_heartbeat};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, Observer, is_heartbeat};
 
 use crate::difference::{DiffLine, DiffSide, TextDiff, visible};
 
@@ -40,8 +40,8 @@ impl Observer for SentTypes {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 

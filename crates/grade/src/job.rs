@@ -21,7 +21,7 @@ use splitbrain_container::{
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{
-    Death, Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
+    Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
 use splitbrain_golden::first_difference_from;
@@ -278,7 +278,7 @@ impl<'j> GradedRun<'j> {
         let file = File::create(&trace).map_err(SystemError::while_trying(|| "write the trace".to_owned()))?;
         let snapshots = TakenSnapshots::default();
         let monitor = NodeMonitor { max_bytes: limits.output_bytes, ..NodeMonitor::default() };
-        let observers: [Box<dyn Observer>; 4] = [
+        let observers: Vec<Box<dyn Observer>> = vec![
             Box::new(TraceLines::new(Sink::new("the trace", BufWriter::new(file)))?),
             Box::new(PlainOutput::new(Sink::new("memory", printed.clone()), SnapshotOutput::Separate)),
             Box::new(snapshots.clone()),
@@ -425,7 +425,7 @@ impl Observer for NodeMonitor {
         Ok(())
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }

@@ -4,7 +4,7 @@
 //! comment if the packet was lost.
 
 use splitbrain_core::base::{SystemError, Time};
-use splitbrain_core::trace::{Event, EventHeader, Measure, Observer, PacketFate, Sink};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, Observer, PacketFate, Sink};
 
 /// The name by which the file calls the program that wrote it.
 pub const WRITTEN_BY: &str = "splitbrain";
@@ -87,7 +87,7 @@ impl Observer for PacketCapture {
         self.result = std::mem::replace(&mut self.result, Ok(())).and_then(|()| self.sink.bytes(&block(PACKET, &body)));
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }

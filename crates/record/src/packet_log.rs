@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_core::base::{SystemError, Time};
-use splitbrain_core::trace::{Event, EventHeader, MessageEnd, NodeEvent, Observer, Sink};
+use splitbrain_core::trace::{Event, EventHeader, Interest, MessageEnd, NodeEvent, Observer, Sink};
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, MASTER};
 
@@ -60,7 +60,7 @@ impl Observer for PacketLog {
         }
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }

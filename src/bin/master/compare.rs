@@ -99,7 +99,7 @@ fn run_once(
         ..RunOptions::silent(spawner, interruption)
     };
     let limit = arguments.limits.limit(interruption)?;
-    let outcome = run_script(script, options, [statistics.clone()]);
+    let outcome = run_script(script, options, vec![Box::new(statistics.clone())]);
     drop(limit);
     let stderr = stderr.text();
     // Warnings and failures were collected in memory, so that they follow the name of the protocol.

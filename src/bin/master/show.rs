@@ -208,7 +208,7 @@ impl Viewer<'_> {
             ..RunOptions::silent(self.spawner(in_process, trace.with_file_name("nodes")), interruption)
         };
         let _limit = arguments.limits.limit(interruption)?;
-        let outcome = run_script(&script, options, [lines]);
+        let outcome = run_script(&script, options, vec![Box::new(lines)]);
         Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps))
     }
 

@@ -140,7 +140,7 @@ impl FinishedRun<'_> {
         };
         let _limit = arguments.limits.limit(interruption)?;
         let taken = TakenSnapshots::default();
-        let outcome = run_script_in_revision(script, options, [taken.clone()], revision);
+        let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
         let is_undecided = arguments.strict && outcome.unanswered.is_some();
         let verdict = verdict_with(outcome.verdict, &outcome.gaps, arguments.warnings.policy());
         Ok((verdict == Verdict::Passed && !is_undecided).then_some(taken))

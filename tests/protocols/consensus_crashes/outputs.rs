@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use serde_json::Value;
 use splitbrain_core::base::SystemError;
-use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent};
+use splitbrain_core::trace::{Event, EventHeader, Interest, NodeEvent, Observer, ScriptEvent};
 
 /// The kinds of the outputs of each step of a server, in order.
 #[derive(Default)]
@@ -51,8 +51,8 @@ impl Observer for Collector {
         Ok(())
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }
 

@@ -39,7 +39,7 @@ fn what_is_sent_is_what_the_account_counts() {
             continue;
         }
         let (statistics, account) = (Statistics::default(), LastAccount::default());
-        let readers: [Box<dyn Observer>; 2] = [Box::new(statistics.clone()), Box::new(account.clone())];
+        let readers: Vec<Box<dyn Observer>> = vec![Box::new(statistics.clone()), Box::new(account.clone())];
         let sink = || Sink::new("memory", Memory::default());
         let options = RunOptions {
             seed: None,

@@ -138,7 +138,8 @@ pub fn run(text: &str, protocol: &'static Protocol, others: Vec<Box<dyn Observer
     let seen = Rc::default();
     let witness: Box<dyn Observer> = Box::new(Witness(Rc::clone(&seen)));
     let setup = Setup { protocol, form: OutputForm::Transcript, spawner: InMemory };
-    let in_memory::Run { verdict, out, err } = in_memory::run(text, setup, others.into_iter().chain([witness]));
+    let in_memory::Run { verdict, out, err } =
+        in_memory::run(text, setup, others.into_iter().chain([witness]).collect());
     Ended { seen: seen.take(), transcript: out, verdict, err }
 }
 

@@ -29,11 +29,7 @@ pub struct Setup<S> {
 }
 
 /// Runs a script, which must be valid.
-pub fn run<R: Observer + 'static>(
-    text: &str,
-    setup: Setup<impl Spawner + 'static>,
-    readers: impl IntoIterator<Item = R>,
-) -> Run {
+pub fn run(text: &str, setup: Setup<impl Spawner + 'static>, readers: Vec<Box<dyn Observer>>) -> Run {
     let source = Source::from_bytes("script", text.as_bytes().to_vec()).expect("a script is UTF-8");
     let script = script::parse(&TABLE, &source).unwrap_or_else(|mistakes| panic!("{mistakes}"));
     let (out, err) = (Memory::default(), Memory::default());

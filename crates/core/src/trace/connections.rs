@@ -14,7 +14,7 @@ use std::rc::Rc;
 use crate::base::{NodeName, SystemError, Time};
 use crate::ip::Segment;
 use crate::trace::packet::PacketFate;
-use crate::trace::{Event, EventHeader, Measure, Observer};
+use crate::trace::{Event, EventHeader, Interest, Measure, Observer};
 
 /// Counts connections. Clones share the counts.
 #[derive(Clone, Debug, Default)]
@@ -281,8 +281,8 @@ impl Observer for ConnectionCounts {
         };
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::base::SystemError;
 use crate::trace::event::FieldVisitor;
-use crate::trace::{Event, EventHeader, Observer};
+use crate::trace::{Event, EventHeader, Interest, Observer};
 use crate::wire::json::write_json;
 
 /// Hashes every event with XXH3 (128 bits). Clones share one hash: one observes the run, and another returns the
@@ -35,8 +35,8 @@ impl Observer for TraceHash {
         Ok(())
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines]
     }
 }
 

@@ -33,7 +33,7 @@ pub use json_line::JsonLine;
 pub use link_faults::{FaultChange, LinkGroups};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use migration::upgrade_finding;
-pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
+pub use observer::{EventHeader, Interest, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{PacketFate, packet_body, packet_in_body};
 pub use problem::{Exhibit, LostElement, Problem, WriteConflict, WriteOrder};
 pub use recording::{MachineStart, RecordingLines, write_output};

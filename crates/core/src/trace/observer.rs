@@ -26,84 +26,37 @@ pub trait Observer {
     /// Writing what the observer makes of the event has failed.
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError>;
 
-    /// Returns whether the observer needs the lines of steps as text.
-    fn wants_lines(&self) -> bool {
-        false
+    /// Returns what the observer wants besides events.
+    fn interests(&self) -> &'static [Interest] {
+        &[]
     }
 
     /// Receives the next measure, if the observer wants measures.
     fn measure(&mut self, _at: Time, _measure: &Measure<'_>) {}
 
-    /// Returns whether the observer wants measures.
-    fn wants_measures(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the observer wants to know the leader, as a measure. Finding the leader takes long.
-    fn wants_leader(&self) -> bool {
-        false
-    }
-
     /// Receives what a server does, if the observer wants that.
     fn watch(&mut self, _at: Time, _server: NodeName, _activity: &ServerActivity<'_>) {}
-
-    /// Returns whether the observer wants to know what servers do.
-    fn wants_servers(&self) -> bool {
-        false
-    }
 
     /// Receives the changes of the faults of links since the last event, if the observer wants them.
     fn note_link_faults(&mut self, _faults: &[FaultChange]) {}
 
     /// Receives a gap that is not an event.
     fn note_gap(&mut self, _gap: &Gap) {}
-
-    /// Returns whether the observer wants the changes of the faults of links.
-    fn wants_link_faults(&self) -> bool {
-        false
-    }
 }
 
-impl Observer for Box<dyn Observer> {
-    fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        (**self).observe(header, event)
-    }
-
-    fn wants_lines(&self) -> bool {
-        (**self).wants_lines()
-    }
-
-    fn measure(&mut self, at: Time, measure: &Measure<'_>) {
-        (**self).measure(at, measure);
-    }
-
-    fn wants_measures(&self) -> bool {
-        (**self).wants_measures()
-    }
-
-    fn wants_leader(&self) -> bool {
-        (**self).wants_leader()
-    }
-
-    fn watch(&mut self, at: Time, server: NodeName, activity: &ServerActivity<'_>) {
-        (**self).watch(at, server, activity);
-    }
-
-    fn wants_servers(&self) -> bool {
-        (**self).wants_servers()
-    }
-
-    fn note_link_faults(&mut self, faults: &[FaultChange]) {
-        (**self).note_link_faults(faults);
-    }
-
-    fn note_gap(&mut self, gap: &Gap) {
-        (**self).note_gap(gap);
-    }
-
-    fn wants_link_faults(&self) -> bool {
-        (**self).wants_link_faults()
-    }
+/// What a run produces only if an observer wants it, because it takes time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interest {
+    /// The lines of steps as text.
+    Lines,
+    /// Each [`Measure`].
+    Measures,
+    /// The leader, as a measure.
+    Leader,
+    /// Each [`ServerActivity`].
+    Servers,
+    /// The changes of the faults of links.
+    LinkFaults,
 }
 
 /// A measure of a run. It follows from events, so it has no number, and is in no trace, hash or history.
@@ -177,48 +130,27 @@ pub struct Trace {
     observers: Vec<Box<dyn Observer>>,
     /// The indices of the observers that want measures.
     measurers: Vec<usize>,
-    wants_leader: bool,
-    wants_servers: bool,
+    /// A bit for each [`Interest`] that any observer has.
+    interests: u8,
     events: u64,
 }
 
 impl Trace {
     /// Adds an observer of all events from now on.
-    pub fn add(&mut self, observer: impl Observer + 'static) {
-        self.measurers.extend(observer.wants_measures().then_some(self.observers.len()));
-        self.wants_leader |= observer.wants_leader();
-        self.wants_servers |= observer.wants_servers();
-        self.observers.push(Box::new(observer));
+    pub fn add(&mut self, observer: Box<dyn Observer>) {
+        for &interest in observer.interests() {
+            self.interests |= 1 << interest as u8;
+        }
+        if observer.interests().contains(&Interest::Measures) {
+            self.measurers.push(self.observers.len());
+        }
+        self.observers.push(observer);
     }
 
-    /// Returns whether any observer needs the lines of steps as text.
+    /// Returns whether any observer has this interest.
     #[must_use]
-    pub fn wants_lines(&self) -> bool {
-        self.observers.iter().any(|observer| observer.wants_lines())
-    }
-
-    /// Returns whether any observer wants measures.
-    #[must_use]
-    pub fn wants_measures(&self) -> bool {
-        !self.measurers.is_empty()
-    }
-
-    /// Returns whether any observer wants to know the leader.
-    #[must_use]
-    pub fn wants_leader(&self) -> bool {
-        self.wants_leader
-    }
-
-    /// Returns whether any observer wants to know what servers do.
-    #[must_use]
-    pub fn wants_servers(&self) -> bool {
-        self.wants_servers
-    }
-
-    /// Returns whether any observer wants the faults of links.
-    #[must_use]
-    pub fn wants_link_faults(&self) -> bool {
-        self.observers.iter().any(|observer| observer.wants_link_faults())
+    pub fn wants(&self, interest: Interest) -> bool {
+        self.interests & (1 << interest as u8) != 0
     }
 
     /// Returns the number that the next event gets.

@@ -18,7 +18,7 @@ use crate::gap::Gap;
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
-use crate::trace::{Event, EventHeader, FaultChange, Memory, Observer, ScriptEvent, Sink};
+use crate::trace::{Event, EventHeader, FaultChange, Interest, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::program_disk::DiskOrder;
@@ -85,17 +85,13 @@ impl Observer for TraceLines {
         }
     }
 
-    fn wants_lines(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Lines, Interest::LinkFaults]
     }
 
     fn note_link_faults(&mut self, faults: &[FaultChange]) {
         let text = |change: &FaultChange| if change.lifted { String::new() } else { self.command.clone() };
         self.faults.extend(faults.iter().map(|change| FaultChange { text: text(change), ..change.clone() }));
-    }
-
-    fn wants_link_faults(&self) -> bool {
-        true
     }
 }
 
@@ -154,8 +150,8 @@ pub fn json_error_reason(error: &serde_json::Error) -> String {
 }
 
 /// A saved trace, read line by line.
-pub struct SavedTrace<R> {
-    input: R,
+pub struct SavedTrace<'r> {
+    input: Box<dyn BufRead + 'r>,
     line: usize,
     text: String,
     ending: Ending,
@@ -270,20 +266,21 @@ struct Line<'a> {
     text: Option<String>,
 }
 
-impl<R: BufRead> SavedTrace<R> {
+impl<'r> SavedTrace<'r> {
     /// Reads the header of the trace of a run.
     ///
     /// # Errors
     /// If the input is no such trace, or one of another version.
-    pub fn new(input: R) -> Result<Self, TraceError> {
-        Some(Self::of_run_or_node(input)?).filter(|trace| trace.recorded.is_none()).ok_or(TraceError::Header)
+    pub fn new(input: impl BufRead + 'r) -> Result<Self, TraceError> {
+        let trace = Self::of_run_or_node(Box::new(input))?;
+        if trace.recorded.is_none() { Ok(trace) } else { Err(TraceError::Header) }
     }
 
     /// Reads the header of the trace of a run, or of a recording.
     ///
     /// # Errors
     /// If the input is neither, or has an unknown version.
-    pub fn of_run_or_node(input: R) -> Result<Self, TraceError> {
+    pub fn of_run_or_node(input: Box<dyn BufRead + 'r>) -> Result<Self, TraceError> {
         #[derive(Deserialize)]
         struct Header {
             format: String,

@@ -9,7 +9,7 @@ use splitbrain_checker::consistency::{Budget, Explanation, ModelName, explanatio
 use splitbrain_checker::history::{Call, CallLog, CallOutcome, History, Request};
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::store::Operation;
-use splitbrain_core::trace::{Event, EventHeader, FailureKind, Measure, Observer, ScriptEvent};
+use splitbrain_core::trace::{Event, EventHeader, FailureKind, Interest, Measure, Observer, ScriptEvent};
 use splitbrain_sim::experiment::ScriptFinding;
 
 /// How many bytes the search for the impossible answer may remember.
@@ -45,12 +45,8 @@ impl Observer for Leaders {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
-    }
-
-    fn wants_leader(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures, Interest::Leader]
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::machine::Machine;
-use splitbrain_core::trace::{Event, EventHeader, Observer, ServerActivity, ServerMachine};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Observer, ServerActivity, ServerMachine};
 
 use crate::run::failure::{FirstFailure, Flaw};
 
@@ -75,7 +75,7 @@ impl Observer for InvariantObserver {
         }
     }
 
-    fn wants_servers(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Servers]
     }
 }

@@ -14,7 +14,7 @@ use std::rc::Rc;
 
 use memchr::memmem;
 use splitbrain_core::base::{NodeName, SystemError, Time};
-use splitbrain_core::trace::{Event, EventHeader, Measure, MessageEnd, NodeEvent, NodeProgram, Observer};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, NodeProgram, Observer};
 use splitbrain_core::wire::{Digest, ServerRole, StateChange};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -102,8 +102,8 @@ impl Observer for StateObserver {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 

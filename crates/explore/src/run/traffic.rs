@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
 use splitbrain_core::trace::{
-    Death, Event, EventHeader, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
+    Death, Event, EventHeader, Interest, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
 };
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::program_disk::DiskOperation;
@@ -194,8 +194,8 @@ impl Observer for TrafficObserver {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Offset, Span, SystemError, Time};
 use splitbrain_core::fault::ClockFault;
-use splitbrain_core::trace::{Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, NodeEvent, Observer, ServerActivity};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_protocols::gossip::{GossipBug, GossipServer};
 use splitbrain_protocols::multi_paxos::{PaxosBug, PaxosServer};
@@ -483,17 +483,13 @@ impl Observer for ActivityRecorder {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures, Interest::Servers]
     }
 
     fn watch(&mut self, _at: Time, _server: NodeName, done: &ServerActivity<'_>) {
         if let (ServerActivity::Synced, Some(activity)) = (done, &mut *self.0.borrow_mut()) {
             activity.before_sync = activity.sent.len();
         }
-    }
-
-    fn wants_servers(&self) -> bool {
-        true
     }
 }

@@ -48,7 +48,7 @@ struct Head<'a> {
     line: Option<&'a RawValue>,
 }
 
-pub(super) fn open_trace(record: &Path) -> Result<SavedTrace<BufReader<File>>, TraceError> {
+pub(super) fn open_trace(record: &Path) -> Result<SavedTrace<'static>, TraceError> {
     SavedTrace::new(BufReader::new(File::open(record.join(TRACE))?))
 }
 

@@ -203,7 +203,7 @@ pub fn replay(
     interruption: &Interruption,
     look: &mut NodeLook<'_>,
 ) -> Result<Replayed, ReplayStop> {
-    let mut trace = SavedTrace::of_run_or_node(input)?;
+    let mut trace = SavedTrace::of_run_or_node(Box::new(input))?;
     let Some(mut node) = trace.recorded().map(|node| NodeByHand::new(node, assumed)) else {
         return replay_run(trace, assumed, spawner, interruption, look).map(Replayed::Run);
     };
@@ -219,7 +219,7 @@ pub fn replay(
 }
 
 fn replay_run(
-    mut trace: SavedTrace<impl BufRead>,
+    mut trace: SavedTrace<'_>,
     assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,

@@ -157,19 +157,15 @@ impl ScriptOutcome {
 }
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
-pub fn run_script<R: Observer + 'static>(
-    script: &Script,
-    options: RunOptions,
-    observers: impl IntoIterator<Item = R>,
-) -> ScriptOutcome {
+pub fn run_script(script: &Script, options: RunOptions, observers: Vec<Box<dyn Observer>>) -> ScriptOutcome {
     run_script_with_promises(script, options, observers, BTreeMap::new())
 }
 
 /// Runs a whole script as [`run_script`] does, with [other checks](Runner::set_promises) in `verify all`.
-pub fn run_script_with_promises<R: Observer + 'static>(
+pub fn run_script_with_promises(
     script: &Script,
     options: RunOptions,
-    observers: impl IntoIterator<Item = R>,
+    observers: Vec<Box<dyn Observer>>,
     promises: BTreeMap<&'static str, bool>,
 ) -> ScriptOutcome {
     run_configured(script, options, observers, |runner| runner.set_promises(promises))
@@ -177,19 +173,19 @@ pub fn run_script_with_promises<R: Observer + 'static>(
 
 /// Runs a whole script as [`run_script`] does, with the rules of `revision` in the built-in servers. The trace of an
 /// earlier revision cannot be replayed.
-pub fn run_script_in_revision<R: Observer + 'static>(
+pub fn run_script_in_revision(
     script: &Script,
     options: RunOptions,
-    observers: impl IntoIterator<Item = R>,
+    observers: Vec<Box<dyn Observer>>,
     revision: Revision,
 ) -> ScriptOutcome {
     run_configured(script, options, observers, |runner| runner.experiment.cluster.revision = revision)
 }
 
-fn run_configured<R: Observer + 'static>(
+fn run_configured(
     script: &Script,
     options: RunOptions,
-    observers: impl IntoIterator<Item = R>,
+    observers: Vec<Box<dyn Observer>>,
     configure: impl FnOnce(&mut Runner),
 ) -> ScriptOutcome {
     let (err, on_finding) = (options.err.clone(), options.on_finding);
@@ -229,11 +225,11 @@ impl Runner {
         let (mut trace, gaps) = (Trace::default(), GapLog::new(err.clone(), script_name));
         // A transcript contains the warnings too. On a terminal the user would see them twice.
         if form == OutputForm::Plain || !shows_warnings_twice(&out, &err) {
-            trace.add(Warnings::new(err, script_name));
+            trace.add(Box::new(Warnings::new(err, script_name)));
         }
         match form {
-            OutputForm::Plain => trace.add(PlainOutput::new(out, snapshots)),
-            OutputForm::Transcript => trace.add(Transcript::new(out, snapshots)),
+            OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out, snapshots))),
+            OutputForm::Transcript => trace.add(Box::new(Transcript::new(out, snapshots))),
         }
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
@@ -246,7 +242,7 @@ impl Runner {
     }
 
     /// Adds an observer of the trace.
-    pub fn add_observer(&mut self, observer: impl Observer + 'static) {
+    pub fn add_observer(&mut self, observer: Box<dyn Observer>) {
         self.experiment.cluster.trace.add(observer);
     }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
 use splitbrain_core::store::Operation;
-use splitbrain_core::trace::{Event, EventHeader, Leader, Measure, NodeEvent, Observer, OperationEvent};
+use splitbrain_core::trace::{Event, EventHeader, Interest, Leader, Measure, NodeEvent, Observer, OperationEvent};
 use splitbrain_core::wire::{Completion, ErrorCode};
 
 /// Computes the metrics of a run. Clones share them: one observes the run, and another returns the result.
@@ -212,12 +212,8 @@ impl Observer for Statistics {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
-    }
-
-    fn wants_leader(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures, Interest::Leader]
     }
 }
 

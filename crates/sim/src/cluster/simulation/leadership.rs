@@ -7,7 +7,7 @@
 //! The leader is measured when time advances, because a state that begins and ends at one instant has no duration.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::trace::{Leader, Measure};
+use splitbrain_core::trace::{Interest, Leader, Measure};
 use splitbrain_core::wire::ServerRole;
 
 use crate::cluster::simulation::state::SimulatedCluster;
@@ -15,7 +15,7 @@ use crate::cluster::simulation::state::SimulatedCluster;
 impl SimulatedCluster {
     /// Measures the leader, if it has changed since the last measurement.
     pub(super) fn measure_leader(&mut self) {
-        if !self.trace.wants_leader() {
+        if !self.trace.wants(Interest::Leader) {
             return;
         }
         let leader = self.able_leader();

@@ -4,7 +4,7 @@ use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::{CrashPoint, UnusedFault};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::machine::{AnyInput, Payload};
-use splitbrain_core::trace::{Death, Event, LossReason, Measure, NodeEvent};
+use splitbrain_core::trace::{Death, Event, Interest, LossReason, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
 use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_core::wording::NoEffect;
@@ -185,7 +185,7 @@ impl SimulatedCluster {
             let clock = NodeClock::new(self.initial_date());
             SimulatedNode { program: program.clone(), disk, clock, ..SimulatedNode::default() }
         };
-        let lines = if self.trace.wants_lines() { LineCapture::Wanted } else { LineCapture::Unwanted };
+        let lines = if self.trace.wants(Interest::Lines) { LineCapture::Wanted } else { LineCapture::Unwanted };
         let (now, date) = (node.clock.reading(self.now), node.clock.date());
         let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
         let model = match program.spec() {

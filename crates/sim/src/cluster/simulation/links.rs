@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
-use splitbrain_core::trace::{Event, LossReason, Measure, MessageEvent};
+use splitbrain_core::trace::{Event, Interest, LossReason, Measure, MessageEvent};
 
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::held::HeldMessage;
@@ -76,7 +76,7 @@ impl SimulatedCluster {
 impl SimulatedCluster {
     /// Measures which directions between servers are cut or held, if the script may have changed that.
     pub(super) fn measure_links(&mut self) {
-        if self.switch.take_change() && self.trace.wants_measures() {
+        if self.switch.take_change() && self.trace.wants(Interest::Measures) {
             let closed = self.switch.closed().filter(|(from, to)| from.is_server() && to.is_server());
             self.trace.measure(self.now, Measure::Closed { links: &closed.collect::<Vec<_>>() });
         }

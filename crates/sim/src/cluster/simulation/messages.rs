@@ -14,7 +14,8 @@ use splitbrain_core::base::{Incarnation, NodeKind, NodeName, Time};
 use splitbrain_core::ip::Segment;
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{
-    Event, LossReason, Measure, MessageCounts, MessageEvent, MessageName, PacketFate, is_heartbeat, packet_in_body,
+    Event, Interest, LossReason, Measure, MessageCounts, MessageEvent, MessageName, PacketFate, is_heartbeat,
+    packet_in_body,
 };
 use splitbrain_protocols::node::StepInput;
 
@@ -88,7 +89,7 @@ impl SimulatedCluster {
         let (from, to) = message.link();
         self.count(message, |counts| &mut counts.sent);
         self.endpoints.server_messages += u64::from([from, to].iter().all(|end| end.kind != NodeKind::Client));
-        if self.trace.wants_measures() {
+        if self.trace.wants(Interest::Measures) {
             let measure = Measure::Sent { message: message.name(), body: &message.payload };
             self.trace.measure(self.now, measure);
         }
@@ -141,7 +142,7 @@ impl SimulatedCluster {
     /// If the message is a packet, shows it to the observers, and records what it changes in its TCP connection.
     fn note_packet(&mut self, message: &MessageDue, fate: PacketFate) -> Result<(), RunError> {
         let Some(bytes) = message.ip_packet() else { return Ok(()) };
-        if self.trace.wants_measures() {
+        if self.trace.wants(Interest::Measures) {
             self.trace.measure(self.now, Measure::Packet { bytes, fate });
         }
         if message.origin == MessageOrigin::Node
@@ -208,7 +209,7 @@ impl SimulatedCluster {
         // The recipient sees the node in whose name the message was sent, which may be another one than the sender.
         let speaker = payload.speaker().unwrap_or(from);
         let name = MessageName { from: speaker, ..message.name() };
-        if self.trace.wants_measures() {
+        if self.trace.wants(Interest::Measures) {
             self.trace.measure(self.now, Measure::Arrived { message: name });
         }
         if self.endpoints.contains(to) {

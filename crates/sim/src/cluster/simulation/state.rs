@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Trace};
+use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
@@ -199,7 +199,7 @@ impl SimulatedCluster {
     /// If an observer fails.
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
         // Observers are added before the first event, and that comes before the first fault.
-        if self.trace.next_event() == 1 && self.trace.wants_link_faults() {
+        if self.trace.next_event() == 1 && self.trace.wants(Interest::LinkFaults) {
             self.switch.registry.collect_changes();
         }
         let changes = self.switch.registry.take_changes();

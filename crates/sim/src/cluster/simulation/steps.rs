@@ -9,7 +9,9 @@ use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
 use splitbrain_core::fault::Stall;
 use splitbrain_core::machine::AnyInput;
-use splitbrain_core::trace::{Death, Event, NodeEvent, ServerActivity, ServerMachine, StepForm, StepMessages};
+use splitbrain_core::trace::{
+    Death, Event, Interest, NodeEvent, ServerActivity, ServerMachine, StepForm, StepMessages,
+};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskOutput;
@@ -189,7 +191,7 @@ impl SimulatedCluster {
         if state == NodeState::Starting {
             self.node(name).disk.accept_contents();
         }
-        if self.trace.wants_servers() && name.is_server() {
+        if self.trace.wants(Interest::Servers) && name.is_server() {
             self.show_step(name, &output);
         }
         let result = self.apply_step(name, state, received, &mut output);
@@ -252,7 +254,7 @@ impl SimulatedCluster {
     }
 
     fn show_sync(&mut self, server: NodeName) {
-        if self.trace.wants_servers() {
+        if self.trace.wants(Interest::Servers) {
             self.trace.watch(self.now, server, ServerActivity::Synced);
         }
     }

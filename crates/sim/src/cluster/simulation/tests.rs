@@ -85,7 +85,7 @@ pub(super) fn start(cluster: &mut SimulatedCluster, node: NodeName) {
 pub(super) fn started_server() -> (SimulatedCluster, NodeName, Memory) {
     let (lines, memory) = TraceLines::in_memory();
     let mut trace = Trace::default();
-    trace.add(lines);
+    trace.add(Box::new(lines));
     let mut cluster = cluster_of_silent_nodes(trace);
     let server = NodeName::server(1);
     start(&mut cluster, server);

@@ -9,7 +9,9 @@ use std::rc::Rc;
 
 use splitbrain_checker::history::{Call, CallLog, History, Request, on_keys};
 use splitbrain_core::base::{NodeName, SystemError, Time, counted};
-use splitbrain_core::trace::{Event, EventHeader, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat};
+use splitbrain_core::trace::{
+    Event, EventHeader, Interest, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat,
+};
 use splitbrain_core::wire::ServerRole;
 
 use crate::cluster::SimulatedCluster;
@@ -55,8 +57,8 @@ impl Evidence {
     pub fn begin(cluster: &mut SimulatedCluster) -> Self {
         let (writer, log) = History::in_memory();
         let notes = Rc::<RefCell<RunNotes>>::default();
-        cluster.trace.add(writer);
-        cluster.trace.add(NoteTaker(Rc::clone(&notes)));
+        cluster.trace.add(Box::new(writer));
+        cluster.trace.add(Box::new(NoteTaker(Rc::clone(&notes))));
         Self { log, on_keys: Rc::default(), notes }
     }
 
@@ -136,8 +138,8 @@ impl Observer for NoteTaker {
         }
     }
 
-    fn wants_measures(&self) -> bool {
-        true
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 
