@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 
 /// A kind of history.
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ enum Client {
 
 struct Writer {
     shape: Shape,
-    dice: Dice,
+    rng: Rng,
     /// What was written to each key since it was last overwritten.
     keys: BTreeMap<u64, Vec<u64>>,
     text: String,
@@ -80,12 +80,12 @@ struct Writer {
 
 /// Returns a history of about so many operations.
 pub fn history(shape: Shape, count: u64, store: Store) -> String {
-    let dice = Dice::new(Draw::of(count).named(shape.name));
-    let mut writer = Writer { shape, dice, keys: BTreeMap::new(), text: String::new() };
+    let rng = Rng::new(Draw::of(count).named(shape.name));
+    let mut writer = Writer { shape, rng, keys: BTreeMap::new(), text: String::new() };
     let mut clients: Vec<_> = (0..shape.clients).map(|process| (process, Client::Idle)).collect();
     let (mut begun, mut ended) = (0, 0);
     while ended < count {
-        let (process, client) = &mut clients[writer.dice.index(shape.clients)];
+        let (process, client) = &mut clients[writer.rng.index(shape.clients)];
         match std::mem::replace(client, Client::Idle) {
             Client::Idle if begun == count => {}
             Client::Idle => {
@@ -95,7 +95,7 @@ pub fn history(shape: Shape, count: u64, store: Store) -> String {
                 *client = Client::Waits(request);
             }
             Client::Waits(request) => *client = Client::Answered(writer.execute(request)),
-            Client::Answered(end) if writer.dice.below(shape.unknown_among) == 0 => {
+            Client::Answered(end) if writer.rng.below(shape.unknown_among) == 0 => {
                 writer.line(*process, &end.replace(":ok", ":info").replace(":fail", ":info"));
                 (*process, ended) = (*process + shape.clients, ended + 1);
             }
@@ -115,18 +115,18 @@ impl Writer {
     }
 
     fn draw(&mut self, number: u64, count: u64) -> Request {
-        let is_read = if self.shape.reads_often { self.dice.below(2) == 0 } else { number.is_multiple_of(count / 10) };
+        let is_read = if self.shape.reads_often { self.rng.below(2) == 0 } else { number.is_multiple_of(count / 10) };
         let held = self.keys.get(&0).and_then(|values| values.last().copied());
         match (self.shape.model, held) {
             _ if self.has_transactions() => Request::Transaction(
-                [0; 2].map(|_| number / self.shape.operations_of_a_key + self.dice.below(KEYS)),
+                [0; 2].map(|_| number / self.shape.operations_of_a_key + self.rng.below(KEYS)),
                 number,
             ),
             _ if is_read => Request::Read,
-            ("cas-register", Some(held)) if self.dice.below(2) == 0 => Request::Cas(held, number),
+            ("cas-register", Some(held)) if self.rng.below(2) == 0 => Request::Cas(held, number),
             ("register" | "cas-register", _) => Request::Write(number),
-            ("kv", _) if self.dice.below(4) == 0 => Request::Write(number),
-            ("counter" | "pn-counter", _) => Request::Add(1 + self.dice.below(5)),
+            ("kv", _) if self.rng.below(4) == 0 => Request::Write(number),
+            ("counter" | "pn-counter", _) => Request::Add(1 + self.rng.below(5)),
             _ => Request::Add(number),
         }
     }

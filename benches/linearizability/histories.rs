@@ -2,7 +2,7 @@
 //! histories.
 
 use splitbrain_checker::history::{Answer, Call, CallOutcome, Moment, Request};
-use splitbrain_core::base::{Dice, Draw, NodeName, Time};
+use splitbrain_core::base::{Draw, NodeName, Rng, Time};
 use splitbrain_core::store::{Operation, Value};
 
 /// How many operations use a key before the next key is used.
@@ -34,18 +34,18 @@ enum Stage {
 
 /// Returns a history. A bad one has one read in its middle that returns the initial value, although it was overwritten.
 pub fn history(operations: usize, clients: usize, is_good: bool) -> Vec<Timed> {
-    let mut dice = Dice::new(Draw::of(operations as u64).named("clients").numbered(clients as u64));
+    let mut rng = Rng::new(Draw::of(operations as u64).named("clients").numbered(clients as u64));
     let mut stages = vec![Stage::Idle; clients];
     let mut history: Vec<Timed> = Vec::new();
     let mut held = vec![0; operations / OPERATIONS_ON_A_KEY + 1];
     let mut event = 0;
     while history.len() < operations || stages.iter().any(|stage| !matches!(stage, Stage::Idle)) {
         event += 1;
-        let client = dice.index(clients);
+        let client = rng.index(clients);
         stages[client] = match stages[client] {
             Stage::Idle if history.len() == operations => Stage::Idle,
             Stage::Idle => {
-                let (number, is_write) = (history.len(), dice.below(2) == 0);
+                let (number, is_write) = (history.len(), rng.below(2) == 0);
                 let written = is_write.then_some(number as u64 + 1);
                 let key = number / OPERATIONS_ON_A_KEY;
                 history.push(Timed { client, key, begun: event, ended: 0, written, read: None });

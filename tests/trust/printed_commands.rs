@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use splitbrain_core::base::{Dice, Draw, ShellCommand, is_printable};
+use splitbrain_core::base::{Draw, Rng, ShellCommand, is_printable};
 use tempfile::TempDir;
 use test_needs::needs;
 
@@ -90,8 +90,8 @@ fn bash_reads_random_arguments_back() {
         "é".as_bytes(),
         "\u{202e}".as_bytes(),
     ];
-    let mut dice = Dice::new(Draw::of(1));
-    let mut word = || (0..dice.below(7)).flat_map(|_| dice.one_of(&PIECES)).copied().collect::<Vec<u8>>();
+    let mut rng = Rng::new(Draw::of(1));
+    let mut word = || (0..rng.below(7)).flat_map(|_| rng.one_of(&PIECES)).copied().collect::<Vec<u8>>();
     let words: Vec<_> = (0..3_000).map(|_| word()).collect();
     let line =
         ShellCommand::new(r"printf '%s\0'").arguments(words.iter().map(|word| OsStr::from_bytes(word))).to_string();

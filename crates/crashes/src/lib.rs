@@ -18,4 +18,4 @@ mod sweep;
 
 pub use report::{CrashReport, PointGroup};
 pub use script::CrashScript;
-pub use sweep::{CrashSweep, MOST_SEEDS, SweepProgress};
+pub use sweep::{CrashSweep, MAX_SEEDS, SweepProgress};

@@ -21,9 +21,9 @@ use crate::runner::PointRunner;
 use crate::script::CrashScript;
 
 /// The most seeds of a sweep.
-pub const MOST_SEEDS: u64 = 100_000;
+pub const MAX_SEEDS: u64 = 100_000;
 /// The most points of a sweep, in all shards. They are listed in memory.
-const MOST_POINTS: usize = 2_000_000;
+const MAX_POINTS: usize = 2_000_000;
 
 /// The crash points to test, and how they are run.
 pub struct CrashSweep<'s> {
@@ -31,7 +31,7 @@ pub struct CrashSweep<'s> {
     pub script: &'s CrashScript,
     /// The server, if the script crashes several.
     pub node: Option<NodeName>,
-    /// At most [`MOST_SEEDS`] seeds, or `None` for the script's own.
+    /// At most [`MAX_SEEDS`] seeds, or `None` for the script's own.
     pub seeds: Option<RangeInclusive<u64>>,
     /// The numbers of the points to test.
     pub calls: RangeInclusive<u64>,
@@ -103,8 +103,8 @@ impl CrashSweep<'_> {
             let mut plan = SeedPlan::new(self.script, *seed, &run, self.node, &self.calls)?;
             results.lock().expect("no thread panics with it").add_gaps(&run.gaps);
             plan.rewrite.is_torn |= self.is_torn;
-            if points.fetch_add(plan.points.len(), Ordering::Relaxed) + plan.points.len() > MOST_POINTS {
-                let most = grouped(MOST_POINTS as u64);
+            if points.fetch_add(plan.points.len(), Ordering::Relaxed) + plan.points.len() > MAX_POINTS {
+                let most = grouped(MAX_POINTS as u64);
                 let text = format!("there are more than {most} crash points; select fewer with --calls or --seeds");
                 return Err(SearchError::Invalid(text));
             }

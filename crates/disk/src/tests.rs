@@ -11,7 +11,7 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 use splitbrain_core::wire::program_disk::{DiskLoss, DiskModel};
 use tempfile::TempDir;
 
@@ -203,12 +203,12 @@ fn move_names(names: &mut Names, moves: &[(&str, &str)]) {
     *names = staying.into_iter().chain(moving.into_iter().map(|(path, file)| (moved(&path).unwrap(), file))).collect();
 }
 
-fn change_a_name(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
-    let (name, other) = (dice.one_of(&NAMES), dice.one_of(&NAMES));
+fn change_a_name(disk: &mut Disk, reference: &mut Reference, rng: &mut Rng) {
+    let (name, other) = (rng.one_of(&NAMES), rng.one_of(&NAMES));
     let (path, other_path) = (disk.path(name), disk.path(other));
     let [file, other_file] = [name, other].map(|name| reference.names().get(Path::new(name)).copied());
     let is_same = file.flatten().is_some() && file == other_file || name == other;
-    match dice.below(9) {
+    match rng.below(9) {
         0..3 if disk.create(name) => {
             reference.versions.push(vec![Vec::new()]);
             reference.durable.push(Vec::new());
@@ -233,12 +233,12 @@ fn change_a_name(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
     }
 }
 
-fn change_a_file(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
+fn change_a_file(disk: &mut Disk, reference: &mut Reference, rng: &mut Rng) {
     let files: Vec<_> = reference.names().iter().filter_map(|(path, file)| Some((path.clone(), (*file)?))).collect();
-    let Some((path, file)) = files.get(dice.index(files.len().max(1))).cloned() else { return };
+    let Some((path, file)) = files.get(rng.index(files.len().max(1))).cloned() else { return };
     let (name, length) = (path.to_str().unwrap(), reference.versions[file].last().unwrap().len());
-    let size = 1 + dice.one_of(&[20, 600, 9_000]);
-    let (count, byte, inside) = (1 + dice.index(size), 1 + (disk.calls % 255) as u8, dice.index(length + 1));
+    let size = 1 + rng.one_of(&[20, 600, 9_000]);
+    let (count, byte, inside) = (1 + rng.index(size), 1 + (disk.calls % 255) as u8, rng.index(length + 1));
     let mut write = |offset: usize, count: usize| {
         reference.edit(file, |content| {
             content.resize(length.max(offset + count), 0);
@@ -246,7 +246,7 @@ fn change_a_file(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
         });
         vec![byte; count]
     };
-    match dice.below(10) {
+    match rng.below(10) {
         0..4 => disk.write(name, length as u64, &write(length, count)),
         4..7 => disk.write(name, inside as u64, &write(inside, count)),
         7 if inside < length => {
@@ -257,7 +257,7 @@ fn change_a_file(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
             disk.log.start_sync(disk.target(name));
         }
         _ => {
-            let new = dice.one_of(&[0, inside, length + count]);
+            let new = rng.one_of(&[0, inside, length + count]);
             disk.resize(name, new as u64);
             if new != length {
                 reference.edit(file, |content| content.resize(new, 0));
@@ -273,11 +273,11 @@ fn run_program(model: DiskModel, seed: u64, other_syncs: bool) -> (Disk, Referen
 }
 
 fn run_program_on(mut disk: Disk, seed: u64, other_syncs: bool) -> (Disk, Reference) {
-    let mut dice = Dice::new(Draw::of(seed));
+    let mut rng = Rng::new(Draw::of(seed));
     let mut reference = Reference { history: vec![(Names::new(), None)], versions: Vec::new(), durable: Vec::new() };
-    for _ in 0..10 + dice.below(70) {
-        let name = dice.one_of(&NAMES);
-        match (dice.below(40), reference.names().get(Path::new(name)).copied()) {
+    for _ in 0..10 + rng.below(70) {
+        let name = rng.one_of(&NAMES);
+        match (rng.below(40), reference.names().get(Path::new(name)).copied()) {
             (0, _) => {
                 disk.sync_target(SyncTarget::Everything);
                 reference.sync_names();
@@ -297,8 +297,8 @@ fn run_program_on(mut disk: Disk, seed: u64, other_syncs: bool) -> (Disk, Refere
                 disk.log.find_all_stores();
                 disk.log = UndoLog::load(&postcard::to_stdvec(&disk.log).unwrap()).unwrap();
             }
-            (..24, _) => change_a_name(&mut disk, &mut reference, &mut dice),
-            _ => change_a_file(&mut disk, &mut reference, &mut dice),
+            (..24, _) => change_a_name(&mut disk, &mut reference, &mut rng),
+            _ => change_a_file(&mut disk, &mut reference, &mut rng),
         }
     }
     (disk, reference)

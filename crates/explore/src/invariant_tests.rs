@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use splitbrain_core::base::{Dice, Draw, Incarnation, NodeName, SystemError, Time};
+use splitbrain_core::base::{Draw, Incarnation, NodeName, Rng, SystemError, Time};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Setup};
 use splitbrain_core::trace::{Death, Event, EventHeader, Interest, Measure, NodeEvent, Observer, ServerActivity};
@@ -253,7 +253,7 @@ impl<S: ProtocolUnderTest> Observer for InvariantChecker<S> {
 struct BatchingServer {
     correct: Box<dyn AnyMachine>,
     outputs: Outputs,
-    dice: Dice,
+    rng: Rng,
     /// Whether the outputs of the last input may be held back.
     may_hold: bool,
     is_holding: bool,
@@ -261,9 +261,9 @@ struct BatchingServer {
 
 impl BatchingServer {
     fn new(protocol: &Protocol, setup: Setup) -> Self {
-        let dice = Dice::new(Draw::of(setup.seed).named("batches").numbered(u64::from(setup.name.number)));
+        let rng = Rng::new(Draw::of(setup.seed).named("batches").numbered(u64::from(setup.name.number)));
         let correct = (protocol.server)(setup);
-        Self { correct, outputs: Outputs::default(), dice, may_hold: false, is_holding: false }
+        Self { correct, outputs: Outputs::default(), rng, may_hold: false, is_holding: false }
     }
 }
 
@@ -274,7 +274,7 @@ impl AnyMachine for BatchingServer {
     }
 
     fn flush(&mut self, outputs: &mut Outputs) {
-        self.is_holding = self.may_hold && !self.is_holding && self.dice.below(8) == 0;
+        self.is_holding = self.may_hold && !self.is_holding && self.rng.below(8) == 0;
         if !self.is_holding {
             self.correct.flush(&mut self.outputs);
             for output in self.outputs.drain() {

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, Draw, Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::base::{Draw, Incarnation, NodeName, Rng, Span, Time, limits};
 use splitbrain_core::machine::{AnyInput, AnyMachine, Output, Outputs, Payload, Setup};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::Request;
@@ -151,24 +151,24 @@ fn parts<'j>(json: &'j mut Json, found: &mut Vec<&'j mut Json>) {
 }
 
 /// Changes one randomly drawn number, truth value or list of a message.
-fn alter(message: &mut Json, dice: &mut Dice) {
+fn alter(message: &mut Json, rng: &mut Rng) {
     let mut found = Vec::new();
     parts(message, &mut found);
     if found.is_empty() {
         return;
     }
-    let chosen = dice.index(found.len());
+    let chosen = rng.index(found.len());
     let part = &mut *found[chosen];
     match part {
         Json::Number(number) => {
             let number = number.as_u64().unwrap_or_default();
             let near = [number.wrapping_add(1), number.saturating_sub(1), number.wrapping_add(1000), 0, 1];
             let far = [u64::MAX, u64::MAX - 1, limits::GREATEST_TERM, limits::GREATEST_TERM - 1, 1 << 40];
-            let drawn = if dice.below(2) == 0 { dice.one_of(&near) } else { dice.one_of(&far) };
+            let drawn = if rng.below(2) == 0 { rng.one_of(&near) } else { rng.one_of(&far) };
             *part = json!(drawn);
         }
         Json::Bool(truth) => *truth = !*truth,
-        Json::Array(items) => match dice.below(3) {
+        Json::Array(items) => match rng.below(3) {
             0 => drop(items.pop()),
             1 => items.extend(items.first().cloned()),
             _ => items.reverse(),
@@ -182,7 +182,7 @@ fn whatever_a_stranger_sends_no_server_fails() {
     for protocol in PROTOCOLS {
         let (mut taken, mut refused) = (0, 0);
         for seed in (0..400).step_by(one_of(20)) {
-            let mut dice = Dice::new(Draw::of(seed).named(protocol.name));
+            let mut rng = Rng::new(Draw::of(seed).named(protocol.name));
             let mut cluster = Cluster::begin(protocol);
             for at in [0, 1, 2, 0, 1, 2] {
                 cluster.run(Span::milliseconds(700));
@@ -192,12 +192,12 @@ fn whatever_a_stranger_sends_no_server_fails() {
             cluster.restart(1);
             cluster.run(Span::seconds(2));
             for round in 0..300 {
-                let (kind, mut message) = cluster.heard[dice.index(cluster.heard.len())].clone();
-                for _ in 0..dice.below(4) {
-                    alter(&mut message, &mut dice);
+                let (kind, mut message) = cluster.heard[rng.index(cluster.heard.len())].clone();
+                for _ in 0..rng.below(4) {
+                    alter(&mut message, &mut rng);
                 }
-                let at = dice.index(SERVERS);
-                let from = server_name((at + 1 + dice.index(SERVERS - 1)) % SERVERS);
+                let at = rng.index(SERVERS);
+                let from = server_name((at + 1 + rng.index(SERVERS - 1)) % SERVERS);
                 let payload = Payload::text(&kind, &message.to_string());
                 match cluster.give(at, AnyInput::Message { from, payload: &payload }) {
                     Ok(count) => {
@@ -208,7 +208,7 @@ fn whatever_a_stranger_sends_no_server_fails() {
                 }
                 match round % 10 {
                     3 => cluster.write(at),
-                    6 => cluster.run(Span::milliseconds(50 * dice.below(20))),
+                    6 => cluster.run(Span::milliseconds(50 * rng.below(20))),
                     9 => cluster.restart(at),
                     _ => {}
                 }

@@ -111,7 +111,7 @@ impl From<DiagnosticReport> for ToolError {
             let source = io::Error::new(io::ErrorKind::OutOfMemory, text);
             return Self::Environment(SystemError { attempt: "parse the script".to_owned(), source });
         }
-        Self::Mistake(errors.to_string())
+        Self::Invalid(errors.to_string())
     }
 }
 

@@ -1,15 +1,15 @@
 //! The seeded RNG behind `getrandom`, `/dev/urandom` and `AT_RANDOM`.
 
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 
 /// All randomness of a node's processes.
 pub struct Random {
-    rng: Dice,
+    rng: Rng,
 }
 
 impl Random {
     pub fn new(seed: Draw) -> Self {
-        Self { rng: Dice::new(seed) }
+        Self { rng: Rng::new(seed) }
     }
 
     pub fn bytes(&mut self, length: usize) -> Vec<u8> {

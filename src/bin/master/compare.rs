@@ -58,7 +58,7 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
         let possible = possible.join(",");
         texts.push(format!("help: this script can be run with `--protocols {possible}`"));
     }
-    Err(ToolError::Mistake(texts.join("\n")))
+    Err(ToolError::Invalid(texts.join("\n")))
 }
 
 /// Runs the script under one protocol after the other, until a signal interrupts it.

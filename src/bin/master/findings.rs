@@ -78,5 +78,5 @@ pub fn check_out(path: &Path) -> Result<(), ToolError> {
         return Ok(());
     }
     let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", path.display());
-    Err(ToolError::Mistake(text))
+    Err(ToolError::Invalid(text))
 }

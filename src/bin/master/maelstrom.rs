@@ -87,11 +87,11 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, ToolError>
     let is_usual = |(number, name): (u32, &&str)| *name == format!("n{number}");
     let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > limits::CLUSTER_SERVERS {
-        return Err(ToolError::Mistake(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
+        return Err(ToolError::Invalid(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
     }
     if !(first..).zip(&names).all(is_usual) {
         let hint = format!("use --node-count {count}, or names such as n1,n2,n3");
-        return Err(ToolError::Mistake(format!("error: nodes must be numbered consecutively; {hint}")));
+        return Err(ToolError::Invalid(format!("error: nodes must be numbered consecutively; {hint}")));
     }
     Ok(first..first + count)
 }
@@ -108,10 +108,10 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolEr
         && let Some((program, rest)) = bin.split_once(' ')
     {
         let hint = format!("put the program's arguments at the end: --bin {program} -- {rest}");
-        return Err(ToolError::Mistake(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
+        return Err(ToolError::Invalid(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
     }
     let program = std::iter::once(bin.as_str()).chain(program_arguments.iter().map(String::as_str));
-    let program = shlex::try_join(program).map_err(|error| ToolError::Mistake(format!("error: --bin: {error}")))?;
+    let program = shlex::try_join(program).map_err(|error| ToolError::Invalid(format!("error: --bin: {error}")))?;
     let mut script = format!("seed {seed}\n{}\n", run_statement(&program));
     let _ = match numbers {
         Range { start: 0, end } => writeln!(script, "nodes {end}"),

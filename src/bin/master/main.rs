@@ -84,7 +84,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Man { directory }) => man::man(&directory),
     };
     let verdict = result.unwrap_or_else(|failure| match failure {
-        ToolError::Mistake(text) => {
+        ToolError::Invalid(text) => {
             tell(text);
             Verdict::Mistake
         }

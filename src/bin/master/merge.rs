@@ -21,7 +21,7 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, ToolError> {
     let directory = &arguments.results;
     let files = read_results(directory)?;
     let name = directory.display();
-    let invalid = |error| ToolError::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
+    let invalid = |error| ToolError::Invalid(format!("error: cannot merge the results in `{name}`: {error}"));
     let mut report = merge(&files).map_err(invalid)?;
     for found in report.found.iter_mut().chain(&mut report.found_later) {
         let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
@@ -51,7 +51,7 @@ fn read_results(directory: &Path) -> Result<Vec<(String, String)>, ToolError> {
             "error: `{}` is not a directory; expected the directory that contains the results of all shards",
             directory.display()
         );
-        return Err(ToolError::Mistake(text));
+        return Err(ToolError::Invalid(text));
     }
     let unreadable = |path: &Path, source| SystemError { attempt: format!("read {}", path.display()), source };
     let mut files = Vec::new();

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use splitbrain_core::base::{Dice, Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName, Rng};
 
 use crate::arguments::{MaelstromArguments, NemesisFault};
 
@@ -17,7 +17,7 @@ type Action = (u64, String);
 pub fn nemesis(arguments: &MaelstromArguments, seed: u64, servers: &[NodeName]) -> (String, Vec<NemesisFault>) {
     let chosen: BTreeSet<_> = arguments.nemesis.iter().copied().collect();
     let (interval, limit) = (arguments.nemesis_interval, arguments.time_limit * 1000);
-    let schedule = |name| Schedule { dice: Dice::new(Draw::of(seed).named(name)), now: 0, interval, limit };
+    let schedule = |name| Schedule { rng: Rng::new(Draw::of(seed).named(name)), now: 0, interval, limit };
     let (mut actions, mut missing) = (Vec::new(), chosen.clone());
     if chosen.contains(&NemesisFault::Partition) && servers.len() > 1 {
         actions = schedule("nemesis").partitions(servers);
@@ -43,7 +43,7 @@ pub fn nemesis(arguments: &MaelstromArguments, seed: u64, servers: &[NodeName]) 
 
 /// Random times, `interval` milliseconds apart on average, before `limit`.
 struct Schedule {
-    dice: Dice,
+    rng: Rng,
     now: u64,
     interval: u64,
     limit: u64,
@@ -51,7 +51,7 @@ struct Schedule {
 
 impl Schedule {
     fn next_time(&mut self) -> Option<u64> {
-        self.now += 1 + self.dice.below(2 * self.interval);
+        self.now += 1 + self.rng.below(2 * self.interval);
         Some(self.now).filter(|now| *now < self.limit)
     }
 
@@ -67,7 +67,7 @@ impl Schedule {
     /// Chooses a partition: one server alone, two halves, or overlapping majorities.
     fn partition(&mut self, servers: &[NodeName]) -> String {
         let mut order = self.shuffled(servers);
-        let smaller = match self.dice.below(3) {
+        let smaller = match self.rng.below(3) {
             0 => 1,
             1 => order.len() / 2,
             _ if order.len() > 2 => return "partition majorities-ring".to_owned(),
@@ -82,7 +82,7 @@ impl Schedule {
     fn process_faults(mut self, faults: &[NemesisFault], servers: &[NodeName]) -> Processes {
         let mut processes = Processes::default();
         while let Some(at) = self.next_time() {
-            let fault = faults[self.dice.index(faults.len())];
+            let fault = faults[self.rng.index(faults.len())];
             if !processes.end(fault, at) {
                 processes.begin(fault, at, self.targets(servers));
             }
@@ -96,8 +96,8 @@ impl Schedule {
     /// Chooses the servers of a fault, at least one: any number, one, less than a third, a minority, a majority, or all.
     fn targets(&mut self, servers: &[NodeName]) -> BTreeSet<NodeName> {
         let all = servers.len();
-        let counts = [1 + self.dice.index(all), 1, (all - 1) / 3, all / 2, all / 2 + 1, all];
-        let count = counts[self.dice.index(counts.len())];
+        let counts = [1 + self.rng.index(all), 1, (all - 1) / 3, all / 2, all / 2 + 1, all];
+        let count = counts[self.rng.index(counts.len())];
         self.shuffled(servers).into_iter().take(count.max(1)).collect()
     }
 
@@ -105,7 +105,7 @@ impl Schedule {
         let mut order = servers.to_vec();
         // A Fisher-Yates shuffle: every order is equally likely.
         for index in (1..order.len()).rev() {
-            order.swap(index, self.dice.index(index + 1));
+            order.swap(index, self.rng.index(index + 1));
         }
         order
     }

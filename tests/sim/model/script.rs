@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 
 use super::command::{Command, CrashingPut, End, Links, Operation, Part, Ways};
 
 /// A script in the making.
 struct Writer {
-    dice: Dice,
+    rng: Rng,
     servers: Vec<u32>,
     clients: Vec<u32>,
     dead: BTreeSet<u32>,
@@ -67,9 +67,9 @@ enum Kind {
 
 /// The script of this number: 20 to 120 commands, without mistakes.
 pub fn generate(number: u64) -> Vec<Command> {
-    let dice = Dice::new(Draw::of(2026).named("script").numbered(number));
+    let rng = Rng::new(Draw::of(2026).named("script").numbered(number));
     let mut writer = Writer {
-        dice,
+        rng,
         servers: Vec::new(),
         clients: Vec::new(),
         dead: BTreeSet::new(),
@@ -91,7 +91,7 @@ pub fn generate(number: u64) -> Vec<Command> {
 
 impl Writer {
     fn below(&mut self, bound: u64) -> u64 {
-        self.dice.below(bound)
+        self.rng.below(bound)
     }
 
     fn one_of(&mut self, ids: &[u32]) -> Option<u32> {

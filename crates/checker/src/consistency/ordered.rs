@@ -202,17 +202,17 @@ fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Positi
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::{Dice, Draw};
+    use splitbrain_core::base::{Draw, Rng};
 
     use super::*;
     use crate::consistency::operation::ModelName;
 
     #[test]
     fn pieces_find_the_prefixes_that_a_linear_search_finds() {
-        let mut dice = Dice::new(Draw::of(1).named("pieces"));
+        let mut rng = Rng::new(Draw::of(1).named("pieces"));
         // Texts share their first eight bytes or differ in them, and a zero byte looks like the padding of a short one.
         let mut text = |max_parts| -> String {
-            (0..dice.below(max_parts)).map(|_| ["a", "\0", "é", "aaaaaaa"][dice.index(4)]).collect()
+            (0..rng.below(max_parts)).map(|_| ["a", "\0", "é", "aaaaaaa"][rng.index(4)]).collect()
         };
         let mut searched = 0;
         for _ in 0..2_000 {

@@ -145,7 +145,7 @@ fn explain(call: &Call, known: &Call) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::{Dice, Draw};
+    use splitbrain_core::base::{Draw, Rng};
 
     use super::*;
     use crate::history::read_history;
@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn a_linearizable_store_keeps_every_session() {
         for seed in 0..300 {
-            let mut rng = Dice::new(Draw::of(seed));
+            let mut rng = Rng::new(Draw::of(seed));
             let mut text = "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned();
             // For each client that waits: its operation, the value, and whether the operation has taken effect.
             let (mut held, mut waiting) = (0, [None; 3]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::Rng;
 
 use crate::history::{Call, CallOutcome};
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, note_silent_servers};
@@ -52,12 +52,12 @@ fn sums_after(operations: &[Call], mut sums: BTreeSet<i64>) -> BTreeSet<i64> {
 }
 
 impl Workload for Counter {
-    fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
-        if dice.below(2) == 0 {
+    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
+        if rng.below(2) == 0 {
             return json!({"type": "read"});
         }
         let width = u64::try_from(GREATEST - self.least).expect("the greatest is the greater one") + 1;
-        json!({"type": "add", "delta": self.least + i64::try_from(dice.below(width)).expect("a few")})
+        json!({"type": "add", "delta": self.least + i64::try_from(rng.below(width)).expect("a few")})
     }
 
     fn last(&mut self, _client: usize, round: u32) -> Option<Json> {

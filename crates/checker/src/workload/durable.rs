@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, counted, listed};
+use splitbrain_core::base::{Rng, counted, listed};
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
 
@@ -37,7 +37,7 @@ struct UniqueWrites {
 }
 
 impl Workload for UniqueWrites {
-    fn next(&mut self, _client: usize, _dice: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, _rng: &mut Rng) -> Json {
         let key = self.first_key + self.written;
         self.written += 1;
         json!({"type": "write", "key": key, "value": key + VALUE_OFFSET})

@@ -1,7 +1,7 @@
 //! `echo`: a server answers with what it was sent.
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::Rng;
 
 use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport};
@@ -12,9 +12,9 @@ pub(super) const ECHO: WorkloadKind =
 struct Echo;
 
 impl Workload for Echo {
-    fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
         // The spaces at both ends find servers that trim texts: an answer must have the text unchanged.
-        json!({"type": "echo", "echo": format!(" Please echo {} ", dice.below(128))})
+        json!({"type": "echo", "echo": format!(" Please echo {} ", rng.below(128))})
     }
 
     fn last(&mut self, _client: usize, round: u32) -> Option<Json> {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, NodeName, Span};
+use splitbrain_core::base::{NodeName, Rng, Span};
 use splitbrain_core::trace::{Exhibit, LostElement, Problem};
 use splitbrain_core::wording::RunWarning;
 
@@ -81,7 +81,7 @@ impl Workload for Elements {
         self.neighbours.as_ref().map(|neighbours| json!({"type": "topology", "topology": neighbours}))
     }
 
-    fn next(&mut self, _client: usize, rng: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
         if rng.below(2) == 0 {
             return json!({"type": "read"});
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, listed};
+use splitbrain_core::base::{Rng, listed};
 use splitbrain_core::trace::Problem;
 
 use crate::history::{Call, kind_of_body};
@@ -42,7 +42,7 @@ impl Workload for Logs {
         &["keys", "writes"]
     }
 
-    fn next(&mut self, client: usize, rng: &mut Dice) -> Json {
+    fn next(&mut self, client: usize, rng: &mut Rng) -> Json {
         let reader = self.readers.entry(client).or_default();
         if !reader.uncommitted.is_empty() {
             return json!({"type": "commit_offsets", "offsets": std::mem::take(&mut reader.uncommitted)});

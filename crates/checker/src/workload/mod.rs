@@ -23,7 +23,7 @@ mod unique_ids;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
-use splitbrain_core::base::{Dice, NodeName, Span, decimal};
+use splitbrain_core::base::{NodeName, Rng, Span, decimal};
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
@@ -122,7 +122,7 @@ pub trait Workload {
     }
 
     /// Returns the next request of a client, without its `msg_id`.
-    fn next(&mut self, client: usize, rng: &mut Dice) -> Json;
+    fn next(&mut self, client: usize, rng: &mut Rng) -> Json;
 
     /// Takes note of the answer to a request that succeeded.
     fn note_answer(&mut self, _client: usize, _request: &Json, _answer: &Json) {}

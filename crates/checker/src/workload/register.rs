@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::Rng;
 use splitbrain_core::trace::Problem;
 
 use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
@@ -35,13 +35,13 @@ struct Registers {
 }
 
 impl Workload for Registers {
-    fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
         let key = self.first_key + self.asked / REQUESTS_FOR_A_KEY;
         self.asked += 1;
-        match dice.below(if self.has_cas { 4 } else { 3 }) {
+        match rng.below(if self.has_cas { 4 } else { 3 }) {
             0 | 1 => json!({"type": "read", "key": key}),
-            2 => json!({"type": "write", "key": key, "value": dice.below(VALUES)}),
-            _ => json!({"type": "cas", "key": key, "from": dice.below(VALUES), "to": dice.below(VALUES)}),
+            2 => json!({"type": "write", "key": key, "value": rng.below(VALUES)}),
+            _ => json!({"type": "cas", "key": key, "from": rng.below(VALUES), "to": rng.below(VALUES)}),
         }
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName, Rng};
 use splitbrain_core::wire::ErrorCode;
 
 /// A service and its state.
@@ -28,11 +28,11 @@ impl Service {
     /// If there is no such service.
     #[must_use]
     pub fn named(name: NodeName, seed: u64) -> Self {
-        let dice = Dice::new(Draw::of(seed).named("service").named(&name.to_string()));
+        let rng = Rng::new(Draw::of(seed).named("service").named(&name.to_string()));
         match &*name.to_string() {
             "lin-kv" => Self::LinearizableStore(BTreeMap::new()),
-            "seq-kv" => Self::SequentialStore(SequentialStore::new(dice)),
-            "lww-kv" => Self::LastWriteWinsStore(LastWriteWinsStore::new(dice)),
+            "seq-kv" => Self::SequentialStore(SequentialStore::new(rng)),
+            "lww-kv" => Self::LastWriteWinsStore(LastWriteWinsStore::new(rng)),
             "lin-tso" => Self::TimestampOracle(0),
             other => panic!("{other} is no service"),
         }
@@ -107,7 +107,7 @@ const PAST_WRITES: u64 = 32;
 
 /// A sequentially consistent store: see [`Service::SequentialStore`].
 pub struct SequentialStore {
-    dice: Dice,
+    rng: Rng,
     /// The versions of each key, each with the number of its write, the latest last.
     values: BTreeMap<String, Vec<(u64, Json)>>,
     /// How many writes there were, to all keys.
@@ -117,8 +117,8 @@ pub struct SequentialStore {
 }
 
 impl SequentialStore {
-    fn new(dice: Dice) -> Self {
-        Self { dice, values: BTreeMap::new(), writes: 0, seen: BTreeMap::new() }
+    fn new(rng: Rng) -> Self {
+        Self { rng, values: BTreeMap::new(), writes: 0, seen: BTreeMap::new() }
     }
 
     fn answer(&mut self, client: NodeName, request: &Json) -> Json {
@@ -126,7 +126,7 @@ impl SequentialStore {
         let versions = self.values.entry(key).or_default();
         let least = self.seen.get(&client).copied().unwrap_or(0).max(self.writes.saturating_sub(PAST_WRITES));
         // The number of the write whose state answers the request, unless that changes something.
-        let instant = least + self.dice.below(self.writes - least + 1);
+        let instant = least + self.rng.below(self.writes - least + 1);
         let at = |instant: u64| versions.iter().rev().find(|(write, _)| *write <= instant).map(|(_, value)| value);
         let effect_of = |instant: u64| effect(request, at(instant));
         let effect = match effect_of(instant) {
@@ -158,14 +158,14 @@ const REPLICAS: usize = 5;
 
 /// An eventually consistent store: see [`Service::LastWriteWinsStore`].
 pub struct LastWriteWinsStore {
-    dice: Dice,
+    rng: Rng,
     /// The values of each replica, each with its timestamp.
     replicas: [BTreeMap<String, (u64, Json)>; REPLICAS],
 }
 
 impl LastWriteWinsStore {
-    fn new(dice: Dice) -> Self {
-        Self { dice, replicas: Default::default() }
+    fn new(rng: Rng) -> Self {
+        Self { rng, replicas: Default::default() }
     }
 
     fn answer(&mut self, request: &Json) -> Json {
@@ -174,7 +174,7 @@ impl LastWriteWinsStore {
         request["create_if_not_exists"] = false.into();
         let key = request["key"].to_string();
         // Replicas exchange values only here: with each request, one of them sends another one its value of the key.
-        let (from, to) = (self.dice.index(REPLICAS), self.dice.index(REPLICAS));
+        let (from, to) = (self.rng.index(REPLICAS), self.rng.index(REPLICAS));
         if let Some((stamp, value)) = self.replicas[from].get(&key).cloned() {
             let known = self.replicas[to].entry(key.clone()).or_insert_with(|| (stamp, value.clone()));
             // Of two values with one timestamp the greater text wins, so that all replicas choose the same.
@@ -182,7 +182,7 @@ impl LastWriteWinsStore {
                 *known = (stamp, value);
             }
         }
-        let replica = &mut self.replicas[self.dice.index(REPLICAS)];
+        let replica = &mut self.replicas[self.rng.index(REPLICAS)];
         let known = replica.get(&key);
         let Ok(effect) = effect(&request, known.map(|(_, value)| value)) else { return not_supported(&request) };
         let stamp = known.map_or(0, |(stamp, _)| stamp + 1);

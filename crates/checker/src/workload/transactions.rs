@@ -13,7 +13,7 @@ mod trial;
 mod version_order;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::Rng;
 
 use crate::history::Call;
 use crate::workload::isolation::{ConsistencyModel, Cycle, Dependencies, IsolationLevel, Relation};
@@ -88,7 +88,7 @@ impl Workload for Transactions {
         &["model", "keys", "length", "writes"]
     }
 
-    fn next(&mut self, _client: usize, rng: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
         let length = 1 + rng.below(self.longest);
         let steps = (0..length).map(|_| {
             let index = rng.index(self.keys.active.len());

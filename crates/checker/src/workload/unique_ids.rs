@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Dice;
+use splitbrain_core::base::Rng;
 use splitbrain_core::trace::Problem;
 
 use crate::history::Call;
@@ -22,7 +22,7 @@ struct UniqueIds {
 }
 
 impl Workload for UniqueIds {
-    fn next(&mut self, _client: usize, _dice: &mut Dice) -> Json {
+    fn next(&mut self, _client: usize, _rng: &mut Rng) -> Json {
         json!({"type": "generate"})
     }
 

@@ -4,7 +4,6 @@
 
 pub mod clock_rate;
 pub mod date;
-pub mod dice;
 pub mod draw;
 pub mod identity;
 pub mod input_text;
@@ -14,6 +13,7 @@ pub mod node_map;
 pub mod offset;
 pub mod outside;
 pub mod placeholders;
+pub mod rng;
 pub mod server_port;
 pub mod shard;
 mod shell_command;
@@ -25,12 +25,12 @@ pub mod wrap;
 
 pub use clock_rate::ClockRate;
 pub use date::{Date, NodeDate};
-pub use dice::Dice;
 pub use draw::Draw;
 pub use identity::{Incarnation, NodeKind, NodeName, NotANodeName};
 pub use node_map::NodeMap;
 pub use offset::Offset;
 pub use outside::OutsideService;
+pub use rng::Rng;
 pub use server_port::ServerPort;
 pub use shard::{Shard, ShardError};
 pub use shell_command::{ShellCommand, shell_word};

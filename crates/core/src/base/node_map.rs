@@ -128,13 +128,13 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::base::Dice;
+    use crate::base::Rng;
     use crate::base::draw::Draw;
 
     /// The map equals a `BTreeMap` after any sequence of insertions and removals.
     #[test]
     fn it_holds_what_a_search_tree_would() {
-        let mut rng = Dice::new(Draw::of(1));
+        let mut rng = Rng::new(Draw::of(1));
         let (mut map, mut tree) = (NodeMap::default(), BTreeMap::new());
         for round in 0..20_000 {
             let kind = rng.one_of(&[NodeKind::Server, NodeKind::Node, NodeKind::Client, NodeKind::Service]);

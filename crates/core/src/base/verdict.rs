@@ -83,7 +83,7 @@ impl From<Verdict> for ExitCode {
 pub enum ToolError {
     /// The command line or a script has an error. The text is the whole message, with its `error:` label.
     #[error("{0}")]
-    Mistake(String),
+    Invalid(String),
     /// The environment failed, such as a file or a process.
     #[error(transparent)]
     Environment(#[from] SystemError),
@@ -92,7 +92,7 @@ pub enum ToolError {
 impl ToolError {
     /// Returns a usage error with this explanation.
     pub fn usage(text: impl fmt::Display) -> Self {
-        Self::Mistake(format!("error: {text}"))
+        Self::Invalid(format!("error: {text}"))
     }
 }
 

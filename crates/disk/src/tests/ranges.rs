@@ -7,13 +7,13 @@ const PAGE: usize = 4_096;
 
 /// Runs random writes, stores and syncs on the file `a`. Returns its durable content.
 fn run_on_pages(disk: &mut Disk, seed: u64) -> Vec<u8> {
-    let (mut dice, mut durable, mut dirty) = (Dice::new(Draw::of(seed)), disk.read("a"), BTreeMap::new());
+    let (mut rng, mut durable, mut dirty) = (Rng::new(Draw::of(seed)), disk.read("a"), BTreeMap::new());
     let file = disk.target("a").file().unwrap();
-    for byte in 2..4 + dice.below(30) as u8 {
-        let (cached, start, most) = (disk.read("a"), dice.index(8 * PAGE), dice.one_of(&[20, 3 * PAGE]));
-        let end = start + 1 + dice.index(most);
+    for byte in 2..4 + rng.below(30) as u8 {
+        let (cached, start, most) = (disk.read("a"), rng.index(8 * PAGE), rng.one_of(&[20, 3 * PAGE]));
+        let end = start + 1 + rng.index(most);
         let pages = start / PAGE..end.div_ceil(PAGE);
-        if dice.below(3) == 0 {
+        if rng.below(3) == 0 {
             disk.sync_target(SyncTarget::FileRange { file, start: start as u64, end: end as u64 });
             let saved = if disk.log.model == DiskModel::Posix { pages } else { 0..cached.len().div_ceil(PAGE) };
             for page in saved {
@@ -23,7 +23,7 @@ fn run_on_pages(disk: &mut Disk, seed: u64) -> Vec<u8> {
             }
             continue;
         }
-        if end <= durable.len() / PAGE * PAGE && dice.below(2) == 0 {
+        if end <= durable.len() / PAGE * PAGE && rng.below(2) == 0 {
             disk.log.note_mapping(&disk.path("a"), "a");
             disk.open("a").write_all_at(&vec![byte; end - start], start as u64).unwrap();
         } else {

@@ -9,14 +9,14 @@ const PAGES: u64 = 12;
 #[test]
 fn a_write_needs_space_exactly_if_its_page_has_none() {
     for seed in 0..SEEDS {
-        let (disk, mut dice) = (Disk::with_file(DiskModel::Journal, b""), Dice::new(Draw::of(seed)));
+        let (disk, mut rng) = (Disk::with_file(DiskModel::Journal, b""), Rng::new(Draw::of(seed)));
         let (file, mut space, mut is_allocated) = (disk.open("a"), Space::default(), [false; PAGES as usize]);
         for _ in 0..20 {
-            let (before, start) = (file.metadata().unwrap(), dice.below(8 * PAGE));
-            let end = start + 1 + dice.below(3 * PAGE);
+            let (before, start) = (file.metadata().unwrap(), rng.below(8 * PAGE));
+            let end = start + 1 + rng.below(3 * PAGE);
             let (first, last) = ((start / PAGE) as usize, end.div_ceil(PAGE) as usize);
             let next = start.div_ceil(PAGE) as usize;
-            let change = match dice.below(4) {
+            let change = match rng.below(4) {
                 0 => {
                     is_allocated[first..last].fill(true);
                     file.set_len(before.len().max(end)).unwrap();

@@ -49,13 +49,13 @@ fn one_or_all(node: Option<NodeName>) -> SelectedNodes {
 fn aim(testbed: &mut Testbed<'_>) -> Aim {
     type Way = fn(&mut Testbed<'_>) -> Aim;
     let ways: [(u64, Way); 4] = [(4, reaction), (3, like_focus), (3, any_type), (2, answers)];
-    testbed.dice.weighted(&ways)(testbed)
+    testbed.rng.weighted(&ways)(testbed)
 }
 
 /// Aims at what the recipient of the focus will probably send in its step.
 fn reaction(testbed: &mut Testbed<'_>) -> Aim {
     let Some(focus) = testbed.focus.filter(|focus| focus.to.is_server()) else { return any_type(testbed) };
-    let reaction = testbed.dice.any_of(&testbed.traffic.reactions(focus.kind));
+    let reaction = testbed.rng.any_of(&testbed.traffic.reactions(focus.kind));
     let is_answer = reaction.is_none_or(|reaction| reaction.is_answer);
     let to = if is_answer { focus.from } else { testbed.other_server(focus.to) };
     around_link(testbed, reaction.map(|reaction| reaction.kind), focus.to, to)
@@ -69,7 +69,7 @@ fn like_focus(testbed: &mut Testbed<'_>) -> Aim {
 /// Aims at any type that the run has seen, however rare its messages are.
 fn any_type(testbed: &mut Testbed<'_>) -> Aim {
     let (from, types) = (testbed.draw_target_server(), testbed.traffic.types());
-    let kind = if types > 0 { Some(testbed.dice.index(types)) } else { None };
+    let kind = if types > 0 { Some(testbed.rng.index(types)) } else { None };
     let to = testbed.other_server(from);
     around_link(testbed, kind, from, to)
 }
@@ -77,7 +77,7 @@ fn any_type(testbed: &mut Testbed<'_>) -> Aim {
 /// Aims at a type on a link, on all links of its sender, or on all links of its recipient.
 fn around_link(testbed: &mut Testbed<'_>, kind: Option<TypeIndex>, from: NodeName, to: NodeName) -> Aim {
     let (from, to) =
-        testbed.dice.weighted(&[(2, (Some(from), Some(to))), (2, (Some(from), None)), (1, (None, Some(to)))]);
+        testbed.rng.weighted(&[(2, (Some(from), Some(to))), (2, (Some(from), None)), (1, (None, Some(to)))]);
     Aim { kind: kind.and_then(|kind| testbed.type_name(kind)), from, to }
 }
 
@@ -85,37 +85,37 @@ fn around_link(testbed: &mut Testbed<'_>, kind: Option<TypeIndex>, from: NodeNam
 fn answers(testbed: &mut Testbed<'_>) -> Aim {
     let kinds: Vec<_> =
         (0..testbed.traffic.types()).filter(|kind| !testbed.traffic.questions(*kind).is_empty()).collect();
-    let (kind, to) = (testbed.dice.any_of(&kinds), testbed.draw_target_server());
+    let (kind, to) = (testbed.rng.any_of(&kinds), testbed.draw_target_server());
     let other = testbed.other_server(to);
-    let from = if testbed.dice.one_in(2) { Some(other) } else { None };
+    let from = if testbed.rng.one_in(2) { Some(other) } else { None };
     Aim { kind: kind.and_then(|kind| testbed.type_name(kind)), from, to: Some(to) }
 }
 
 pub fn drop_messages(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let messages = aim(testbed).into();
-    let fault = if testbed.dice.one_in(2) { LinkAction::DropNext(messages) } else { LinkAction::Drop(messages) };
+    let fault = if testbed.rng.one_in(2) { LinkAction::DropNext(messages) } else { LinkAction::Drop(messages) };
     testbed.inject(fault)
 }
 
 /// A single message that is held stays so until the nemesis releases it, at another moment.
 pub fn hold_messages(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let messages = aim(testbed).into();
-    let fault = if testbed.dice.one_in(2) { LinkAction::HoldNext(messages) } else { LinkAction::Hold(messages) };
+    let fault = if testbed.rng.one_in(2) { LinkAction::HoldNext(messages) } else { LinkAction::Hold(messages) };
     testbed.inject(fault)
 }
 
 /// The copy arrives within the round of its message, some rounds later, or after timeouts.
 pub fn duplicate_message(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let (aim, timeout) = (aim(testbed), testbed.timeout);
-    let longest = testbed.dice.one_of(&[4, 30, 3 * timeout.0 / 1_000]);
-    let lag = Span::milliseconds(1 + testbed.dice.below(longest));
+    let longest = testbed.rng.one_of(&[4, 30, 3 * timeout.0 / 1_000]);
+    let lag = Span::milliseconds(1 + testbed.rng.below(longest));
     testbed.perform(LinkAction::DuplicateNext { messages: aim.into(), lag: Some(lag) })
 }
 
 /// Separates a server, or up to half of them, from all or some others, in both directions or in one.
 pub fn partition(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     // Healing first moves the partition, so that consecutive majorities have few servers in common.
-    if testbed.dice.one_in(2) {
+    if testbed.rng.one_in(2) {
         heal_active_faults(testbed)?;
     }
     let first = testbed.draw_target_server();
@@ -131,28 +131,28 @@ pub(super) fn heal_active_faults(testbed: &mut Testbed<'_>) -> Result<(), RunEnd
 
 fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), RunEnd> {
     let mut side = vec![first];
-    while (side.len() + 1) * 2 <= testbed.target.servers.len() && testbed.dice.one_in(2) {
+    while (side.len() + 1) * 2 <= testbed.target.servers.len() && testbed.rng.one_in(2) {
         let more = testbed.servers_with(|_, server| !side.contains(&server));
-        side.push(testbed.dice.one_of(&more));
+        side.push(testbed.rng.one_of(&more));
     }
     let mut rest = testbed.servers_with(|_, server| !side.contains(&server));
-    if testbed.dice.one_in(5) {
-        rest = vec![testbed.dice.one_of(&rest)];
+    if testbed.rng.one_in(5) {
+        rest = vec![testbed.rng.one_of(&rest)];
     }
     // A client that stays with a deposed leader keeps giving it work.
     for client in testbed.target.client_hosts.clone() {
-        match testbed.dice.below(4) {
+        match testbed.rng.below(4) {
             0 => side.push(client),
             1 => rest.push(client),
             _ => {}
         }
     }
     let (from, to, is_one_way) =
-        testbed.dice.weighted(&[(4, (&side, &rest, false)), (1, (&side, &rest, true)), (1, (&rest, &side, true))]);
+        testbed.rng.weighted(&[(4, (&side, &rest, false)), (1, (&side, &rest, true)), (1, (&rest, &side, true))]);
     let links = SelectedLinks { from: from.clone().into(), to: to.clone().into(), is_one_way };
     // A cut loses what is in flight, and a hold keeps it for later, as a connection of TCP does.
     let has_late_messages = testbed.cluster().held_messages().any(|message| message.to == first);
-    if may_hold(testbed) && (testbed.dice.one_in(3) || has_late_messages && !testbed.dice.one_in(4)) {
+    if may_hold(testbed) && (testbed.rng.one_in(3) || has_late_messages && !testbed.rng.one_in(4)) {
         testbed.inject(LinkAction::Hold(links.into()))
     } else {
         testbed.inject(LinkAction::Cut(links))
@@ -167,12 +167,12 @@ fn may_hold(testbed: &Testbed<'_>) -> bool {
 pub fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let kinds = if testbed.target.has_packets { 2 } else { 4 };
-    let (kind, fault) = match testbed.dice.below(kinds) {
-        0 => (Losses, LinkAction::Loss { percent: testbed.dice.one_of(&[5, 30]) }),
+    let (kind, fault) = match testbed.rng.below(kinds) {
+        0 => (Losses, LinkAction::Loss { percent: testbed.rng.one_of(&[5, 30]) }),
         1 => {
             // Programs that talk TCP are told of no timeouts.
             let delay = if testbed.target.has_packets { PACKET_DELAY } else { MAX_DELAY };
-            let delay = testbed.dice.one_of(&[Span::milliseconds(5), delay]);
+            let delay = testbed.rng.one_of(&[Span::milliseconds(5), delay]);
             (Delays, LinkAction::Delay { nodes: server.into(), delay, jitter: None })
         }
         2 => {
@@ -180,7 +180,7 @@ pub fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
             (Delays, LinkAction::Delay { nodes: SelectedNodes::All, delay, jitter })
         }
         _ => {
-            let lag = Span::milliseconds(testbed.dice.one_of(&[3, 50]));
+            let lag = Span::milliseconds(testbed.rng.one_of(&[3, 50]));
             (Duplicates, LinkAction::Duplicate { percent: 30, lag: Some(lag) })
         }
     };
@@ -192,10 +192,10 @@ pub fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 pub fn disturb_client(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let hosts = &testbed.target.client_hosts;
     let busy = testbed.focus.and_then(|focus| [focus.from, focus.to].into_iter().find(|node| hosts.contains(node)));
-    let client = busy.unwrap_or_else(|| testbed.dice.one_of(hosts));
+    let client = busy.unwrap_or_else(|| testbed.rng.one_of(hosts));
     let servers =
-        if testbed.dice.one_in(2) { vec![testbed.draw_target_server()] } else { testbed.target.servers.clone() };
-    let fault = match testbed.dice.below(6) {
+        if testbed.rng.one_in(2) { vec![testbed.draw_target_server()] } else { testbed.target.servers.clone() };
+    let fault = match testbed.rng.below(6) {
         0 => LinkAction::Delay { nodes: client.into(), delay: PACKET_DELAY, jitter: None },
         1 => LinkAction::Cut(SelectedLinks::one_way(client, servers)),
         2 | 3 => LinkAction::Cut(SelectedLinks::one_way(servers, client)),
@@ -211,14 +211,14 @@ pub fn reset_connections(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     // A search targets the links of servers.
     pairs.retain(|pair| pair.0 != pair.1 && !is_between_clients(*pair));
     let busy = testbed.focus.map(|focus| (focus.from.min(focus.to), focus.from.max(focus.to)));
-    let busy = busy.filter(|pair| pairs.contains(pair) && !testbed.dice.one_in(4));
-    let Some((one, other)) = busy.or_else(|| testbed.dice.any_of(&pairs)) else { return Ok(()) };
+    let busy = busy.filter(|pair| pairs.contains(pair) && !testbed.rng.one_in(4));
+    let Some((one, other)) = busy.or_else(|| testbed.rng.any_of(&pairs)) else { return Ok(()) };
     testbed.perform(LinkAction::ResetConnections(SelectedLinks::both_ways(one, other)))
 }
 
 /// Draws the action that ends servers at once. Only the disks of state machines know what a crash loses.
 fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(SelectedNodes) -> ServerAction {
-    if testbed.target.machines.is_some() && !testbed.dice.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
+    if testbed.target.machines.is_some() && !testbed.rng.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
 }
 
 /// The crash is not [injected](Testbed::inject): the nemesis finds dead servers in the cluster, however they died.
@@ -227,7 +227,7 @@ pub fn crash_server(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     if testbed.cluster().is_alive(server) {
         testbed.perform(crash(server.into()))?;
     }
-    if testbed.dice.one_in(2) { testbed.restart(server.into()) } else { Ok(()) }
+    if testbed.rng.one_in(2) { testbed.restart(server.into()) } else { Ok(()) }
 }
 
 /// Crashes all servers at once. One of them may stay down, so that the others go on without what it knows.
@@ -235,7 +235,7 @@ pub fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let (crash, last) = (draw_crash_or_kill(testbed), testbed.draw_target_server());
     let others = testbed.servers_with(|_, server| server != last);
     let restarted =
-        if others.is_empty() || testbed.dice.one_in(2) { SelectedNodes::All } else { SelectedNodes::Only(others) };
+        if others.is_empty() || testbed.rng.one_in(2) { SelectedNodes::All } else { SelectedNodes::Only(others) };
     testbed.perform(crash(SelectedNodes::All))?;
     testbed.restart(restarted)
 }
@@ -250,11 +250,11 @@ pub fn crash_within_step(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let Aim { kind, from, to } = aim(testbed);
     let server = from.filter(|from| from.is_server()).unwrap_or_else(|| testbed.draw_target_server());
     let trigger = match kind {
-        Some(kind) if !testbed.dice.one_in(3) => {
+        Some(kind) if !testbed.rng.one_in(3) => {
             let to = one_or_all(to.filter(|to| *to != server));
-            CrashTrigger::Sends { kind, to, is_before: testbed.dice.one_in(4) }
+            CrashTrigger::Sends { kind, to, is_before: testbed.rng.one_in(4) }
         }
-        Some(_) | None => CrashTrigger::AfterOutputs(1 + testbed.dice.below(4)),
+        Some(_) | None => CrashTrigger::AfterOutputs(1 + testbed.rng.below(4)),
     };
     testbed.perform(ServerAction::CrashAt(server, trigger))
 }
@@ -263,7 +263,7 @@ pub fn change_clock(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let ahead = ClockFault::Jump { offset: Offset::Ahead(Span::seconds(1)) };
     let back = ClockFault::Jump { offset: Offset::Back(Span::seconds(5)) };
-    let fault = testbed.dice.one_of(&[ahead, ahead, back, SLOW_CLOCK, SLOW_CLOCK, SLOW_CLOCK, FAST_CLOCK]);
+    let fault = testbed.rng.one_of(&[ahead, ahead, back, SLOW_CLOCK, SLOW_CLOCK, SLOW_CLOCK, FAST_CLOCK]);
     let action = ServerAction::Clock(server, fault);
     match fault {
         ClockFault::Jump { offset: Offset::Ahead(_) } => testbed.perform(action),
@@ -280,7 +280,7 @@ pub fn slow_down_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 pub fn break_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    let is_full = testbed.dice.one_in(3);
+    let is_full = testbed.rng.one_in(3);
     if !testbed.draws(if is_full { FullDisks } else { TornWrites }) {
         return Ok(());
     }
@@ -307,9 +307,9 @@ pub fn wipe_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let leader = testbed.cluster().leader();
     let others = testbed.servers_with(|cluster, server| cluster.is_alive(server) && Some(server) != leader);
-    let Some(server) = testbed.dice.any_of(&others) else { return Ok(()) };
+    let Some(server) = testbed.rng.any_of(&others) else { return Ok(()) };
     // A server that has just started knows no leader, and need not wait until it misses one.
-    if testbed.dice.one_in(3) && testbed.draws(Crashes) {
+    if testbed.rng.one_in(3) && testbed.draws(Crashes) {
         testbed.perform(ServerAction::Crash(server.into()))?;
         testbed.perform(ServerAction::Restart(server.into()))?;
     }
@@ -321,7 +321,7 @@ pub fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 pub fn depose(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     if let Some(leader) = testbed.current_leader() {
         heal_active_faults(testbed)?;
-        if may_hold(testbed) && testbed.dice.one_in(3) {
+        if may_hold(testbed) && testbed.rng.one_in(3) {
             withhold_answers(testbed, leader)?;
         }
         partition_around(testbed, leader)?;

@@ -4,7 +4,7 @@
 //! to excuse the servers, and `verify all` judges the run. If the check `available` is on, some schedules
 //! instead demand answers while the leader receives no messages.
 
-use splitbrain_core::base::{Dice, Draw, NodeName, Span, limits};
+use splitbrain_core::base::{Draw, NodeName, Rng, Span, limits};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_sim::cluster::{InMemory, Interruption, SimulatedCluster};
@@ -24,15 +24,15 @@ use crate::switches::{ScheduleCheck, ScheduleFault};
 
 /// Draws the cluster of a seed.
 pub(crate) fn draw_cluster(protocol: &Protocol, seed: u64) -> ClusterSetup {
-    let mut dice = Dice::new(Draw::of(seed).named("cluster"));
+    let mut rng = Rng::new(Draw::of(seed).named("cluster"));
     let has_consensus = protocol.consistency == Consistency::Consensus;
     ClusterSetup {
         // Three servers need the fewest faults to violate a guarantee. Some bugs need more, or an even number.
-        servers: dice.weighted(&[(14, 3), (3, 5), (2, 4), (1, 2)]),
-        clients: Some(dice.one_of(&[2, 3, 4])),
+        servers: rng.weighted(&[(14, 3), (3, 5), (2, 4), (1, 2)]),
+        clients: Some(rng.one_of(&[2, 3, 4])),
         protocol: Protocol::named(protocol.name).map(|named| named.name),
-        reads_by_index: has_consensus && dice.one_in(2),
-        lacks_prevotes: has_consensus && dice.one_in(3),
+        reads_by_index: has_consensus && rng.one_in(2),
+        lacks_prevotes: has_consensus && rng.one_in(3),
     }
 }
 
@@ -61,28 +61,28 @@ fn drive(run: &mut LiveRun, servers: ServersUnderTest, seed: u64, traffic: Traff
     let setup = draw_cluster(protocol, seed);
     let has_consensus = protocol.consistency == Consistency::Consensus;
     let has_prevotes = has_consensus && !setup.lacks_prevotes;
-    let mut dice = Dice::new(Draw::of(seed).named("faults"));
+    let mut rng = Rng::new(Draw::of(seed).named("faults"));
     let start = Action::Cluster(setup);
     let (servers, clients) = start.joined_nodes().into_iter().partition(|node| node.is_server());
     run.announce([&start, &Action::VerifyAll])?;
     run.perform(start)?;
     // Short schedules make short scripts, and long ones reach more.
-    let turns = dice.one_of(&[10, 20, 40, 80]);
-    if has_consensus && !dice.one_in(4) && switches.draws(ScheduleFault::Nominations) {
+    let turns = rng.one_of(&[10, 20, 40, 80]);
+    if has_consensus && !rng.one_in(4) && switches.draws(ScheduleFault::Nominations) {
         // Who leads does not depend on the seed of the script then.
         run.perform(ServerAction::Nominate(NodeName::server(1)))?;
-        run.perform(Action::Wait(Span::milliseconds(dice.one_of(&[1, 10, 10]))))?;
+        run.perform(Action::Wait(Span::milliseconds(rng.one_of(&[1, 10, 10]))))?;
     }
     let target = ClusterShape { servers, clients, has_consensus, machines: Some(switches), ..ClusterShape::default() };
     let faults = faults_for(&target, &FaultKinds::of(&[]));
-    let mut nemesis = Nemesis::new(Testbed::new(run, target, limits::election_after(Span(0)), traffic, dice), faults);
+    let mut nemesis = Nemesis::new(Testbed::new(run, target, limits::election_after(Span(0)), traffic, rng), faults);
     for _ in 0..turns {
         take_turn(&mut nemesis)?;
     }
     let testbed = &mut nemesis.testbed;
     heal_all(testbed)?;
     // Without pre-votes the other servers may elect the server that receives nothing again and again.
-    let cuts_off_leader = has_prevotes && switches.allows(ScheduleCheck::Available) && testbed.dice.one_in(16);
+    let cuts_off_leader = has_prevotes && switches.allows(ScheduleCheck::Available) && testbed.rng.one_in(16);
     if cuts_off_leader && let Some(leader) = testbed.cluster().leader() {
         return demand_availability(testbed, leader);
     }

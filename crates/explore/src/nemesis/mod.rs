@@ -17,7 +17,7 @@ pub mod program;
 pub mod table;
 mod testbed;
 
-use splitbrain_core::base::{Dice, NodeName, Span, Time};
+use splitbrain_core::base::{NodeName, Rng, Span, Time};
 use splitbrain_sim::cluster::SimulatedCluster;
 
 use crate::action::{LinkAction, SelectedLinks, SelectedMessages};
@@ -73,11 +73,11 @@ enum Choice {
 }
 
 impl Profile {
-    fn draw(usual: &[(u64, Fault)], dice: &mut Dice) -> Self {
+    fn draw(usual: &[(u64, Fault)], rng: &mut Rng) -> Self {
         // Half of the kinds are off, and one in six is four times as frequent as usual.
-        let faults = usual.iter().map(|(weight, fault)| (weight * dice.one_of(&[0, 0, 0, 1, 1, 4]), *fault));
+        let faults = usual.iter().map(|(weight, fault)| (weight * rng.one_of(&[0, 0, 0, 1, 1, 4]), *fault));
         let faults: Vec<_> = faults.filter(|(weight, _)| *weight > 0).collect();
-        let mut varied = |weight: u64| weight * dice.one_of(&[1, 2, 4]);
+        let mut varied = |weight: u64| weight * rng.one_of(&[1, 2, 4]);
         Self {
             faults: if faults.is_empty() { usual.to_vec() } else { faults },
             waits: [
@@ -90,14 +90,14 @@ impl Profile {
             operation: varied(8),
             fault: varied(8),
             heal: varied(2),
-            max_active: dice.one_of(&[2, 3, 4]),
+            max_active: rng.one_of(&[2, 3, 4]),
         }
     }
 }
 
 impl<'r> Nemesis<'r> {
     pub fn new(mut testbed: Testbed<'r>, faults: Vec<(u64, Fault)>) -> Self {
-        let (profile, operations) = (Profile::draw(&faults, &mut testbed.dice), OperationWriter::draw(&mut testbed));
+        let (profile, operations) = (Profile::draw(&faults, &mut testbed.rng), OperationWriter::draw(&mut testbed));
         Self { testbed, faults, profile, operations, alive: Vec::new() }
     }
 
@@ -109,8 +109,8 @@ impl<'r> Nemesis<'r> {
     /// each has several.
     pub fn act_and_vary(&mut self) -> Result<(), RunEnd> {
         self.act()?;
-        if self.testbed.dice.one_in(12) {
-            self.profile = Profile::draw(&self.faults, &mut self.testbed.dice);
+        if self.testbed.rng.one_in(12) {
+            self.profile = Profile::draw(&self.faults, &mut self.testbed.rng);
         }
         Ok(())
     }
@@ -125,7 +125,7 @@ impl<'r> Nemesis<'r> {
             self.take_action()?;
             // Only a fault of this turn can meet the request of a new operation.
             let percent_with_more = if self.operations.begun > begun { 55 } else { 40 };
-            if self.testbed.dice.below(100) >= percent_with_more {
+            if self.testbed.rng.below(100) >= percent_with_more {
                 break;
             }
         }
@@ -135,18 +135,18 @@ impl<'r> Nemesis<'r> {
     /// Lets time pass until the next turn, at most for `longest`.
     pub fn await_cue(&mut self, longest: Span) -> Result<(), RunEnd> {
         self.alive = self.testbed.servers_with(SimulatedCluster::is_alive);
-        let answers = if self.testbed.dice.one_in(2) { self.held_answers() } else { Vec::new() };
+        let answers = if self.testbed.rng.one_in(2) { self.held_answers() } else { Vec::new() };
         let questions = answers.into_iter().map(|(answer, question)| (answer.to, question)).collect();
-        let Testbed { run, timeout, traffic, dice, .. } = &mut self.testbed;
+        let Testbed { run, timeout, traffic, rng, .. } = &mut self.testbed;
         // Servers notice a fault after one or two timeouts.
         let (timeout, reaction) = (*timeout, timeout.times(3));
-        let (cue, limit) = match dice.weighted(&self.profile.waits) {
+        let (cue, limit) = match rng.weighted(&self.profile.waits) {
             WaitKind::NextRound => (Cue::NovelRounds(1), reaction),
-            WaitKind::SeveralRounds => (Cue::NovelRounds(2 + dice.below(5)), timeout),
+            WaitKind::SeveralRounds => (Cue::NovelRounds(2 + rng.below(5)), timeout),
             WaitKind::Change => (Cue::Change, reaction),
-            WaitKind::AnyType if traffic.types() > 0 => (Cue::Type(dice.index(traffic.types())), reaction),
+            WaitKind::AnyType if traffic.types() > 0 => (Cue::Type(rng.index(traffic.types())), reaction),
             WaitKind::AnyType | WaitKind::Time => {
-                (Cue::Never, dice.one_of(&[Span::milliseconds(10), Span::milliseconds(30), timeout, reaction]))
+                (Cue::Never, rng.one_of(&[Span::milliseconds(10), Span::milliseconds(30), timeout, reaction]))
             }
         };
         traffic.wait_for(cue, questions);
@@ -165,13 +165,13 @@ impl<'r> Nemesis<'r> {
             (profile.heal * active as u64, Choice::Heal),
             (profile.heal * u64::from(!held.is_empty()), Choice::Release),
         ];
-        match testbed.dice.weighted(&choices) {
+        match testbed.rng.weighted(&choices) {
             // A workload makes its own operations, and needs the time for them.
             Choice::Operation if testbed.target.clients.is_empty() => Ok(()),
             Choice::Operation => self.operations.execute_next(testbed),
-            Choice::Fault => testbed.dice.weighted(&profile.faults)(testbed),
+            Choice::Fault => testbed.rng.weighted(&profile.faults)(testbed),
             Choice::Heal => {
-                let drawn = testbed.dice.index(active);
+                let drawn = testbed.rng.index(active);
                 if let Some(server) = dead.get(drawn) {
                     return testbed.restart((*server).into());
                 }
@@ -179,7 +179,7 @@ impl<'r> Nemesis<'r> {
                 testbed.perform(heal)
             }
             Choice::Release => {
-                let message = testbed.dice.one_of(&held);
+                let message = testbed.rng.one_of(&held);
                 self.release(message)
             }
         }
@@ -188,7 +188,7 @@ impl<'r> Nemesis<'r> {
     /// Often restarts a server that has died since the last turn, so that it meets the rest of the same round.
     fn restart_at_once(&mut self) -> Result<(), RunEnd> {
         for server in std::mem::take(&mut self.alive) {
-            if !self.testbed.cluster().is_alive(server) && self.testbed.dice.one_in(2) {
+            if !self.testbed.cluster().is_alive(server) && self.testbed.rng.one_in(2) {
                 self.testbed.restart(server.into())?;
             }
         }
@@ -221,12 +221,12 @@ impl<'r> Nemesis<'r> {
         };
         let awaited: Vec<_> = self.held_answers().into_iter().filter(is_asked).collect();
         let testbed = &mut self.testbed;
-        let Some((answer, _)) = testbed.dice.any_of(&awaited) else { return Ok(()) };
-        if !testbed.dice.one_in(2) {
+        let Some((answer, _)) = testbed.rng.any_of(&awaited) else { return Ok(()) };
+        if !testbed.rng.one_in(2) {
             return Ok(());
         }
         let others = testbed.servers_with(|_, server| server != answer.to);
-        if testbed.dice.one_in(2) && !others.is_empty() && testbed.draws(ScheduleFault::Partitions) {
+        if testbed.rng.one_in(2) && !others.is_empty() && testbed.draws(ScheduleFault::Partitions) {
             testbed.inject(LinkAction::Cut(SelectedLinks::one_way(answer.to, others)))?;
         }
         self.release(answer)

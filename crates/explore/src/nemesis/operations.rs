@@ -37,13 +37,13 @@ pub struct OperationWriter {
 impl OperationWriter {
     pub fn draw(testbed: &mut Testbed<'_>) -> Self {
         let has_consensus = testbed.target.has_consensus;
-        let dice = &mut testbed.dice;
+        let rng = &mut testbed.rng;
         let usual = [(3, OperationKind::Get), (3, OperationKind::Put), (u64::from(has_consensus), OperationKind::Cas)];
         Self {
-            kinds: usual.map(|(weight, kind)| (weight * dice.one_of(&[1, 2, 4]), kind)),
-            moves_one_in: dice.one_of(&[1, 2, 4]),
-            values: if dice.one_in(5) { 2 } else { u64::MAX },
-            keys: dice.one_of(&if has_consensus { [1, 1, 1, 2] } else { [1, 1, 2, KEYS.len()] }),
+            kinds: usual.map(|(weight, kind)| (weight * rng.one_of(&[1, 2, 4]), kind)),
+            moves_one_in: rng.one_of(&[1, 2, 4]),
+            values: if rng.one_in(5) { 2 } else { u64::MAX },
+            keys: rng.one_of(&if has_consensus { [1, 1, 1, 2] } else { [1, 1, 2, KEYS.len()] }),
             begun: 0,
             last_value: 0,
         }
@@ -51,22 +51,22 @@ impl OperationWriter {
 
     /// Gives an idle client an operation. If all are busy, one of them repeats its request at another server.
     pub fn execute_next(&mut self, testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-        if !testbed.target.has_consensus && testbed.dice.one_in(10) {
+        if !testbed.target.has_consensus && testbed.rng.one_in(10) {
             return stabilize(testbed);
         }
         let clients = testbed.target.clients.iter().copied();
         let idle: Vec<_> = clients.filter(|client| !testbed.run.runner.is_busy(*client)).collect();
-        let Some(client) = testbed.dice.any_of(&idle) else {
-            let (client, server) = (testbed.dice.one_of(&testbed.target.clients), testbed.draw_target_server());
+        let Some(client) = testbed.rng.any_of(&idle) else {
+            let (client, server) = (testbed.rng.one_of(&testbed.target.clients), testbed.draw_target_server());
             return move_client(testbed, client, server);
         };
-        let kind = testbed.dice.weighted(&self.kinds);
+        let kind = testbed.rng.weighted(&self.kinds);
         if let Some(server) = self.next_server(testbed, client, kind) {
             move_client(testbed, client, server)?;
         }
         self.begun += 1;
-        let key = testbed.dice.one_of(&KEYS[..self.keys]);
-        let value = if self.begun > self.values { 1 + testbed.dice.below(self.values) } else { self.begun };
+        let key = testbed.rng.one_of(&KEYS[..self.keys]);
+        let value = if self.begun > self.values { 1 + testbed.rng.below(self.values) } else { self.begun };
         let request = match kind {
             OperationKind::Get => KeyRequest::Get,
             OperationKind::Put => KeyRequest::Put(value),
@@ -82,19 +82,19 @@ impl OperationWriter {
     fn next_server(&self, testbed: &mut Testbed<'_>, client: NodeName, kind: OperationKind) -> Option<NodeName> {
         // A write at the newest leader and a read at an outdated server are the likeliest to contradict each other.
         if let Some(outdated) = testbed.draw_stale_server()
-            && !testbed.dice.one_in(4)
+            && !testbed.rng.one_in(4)
         {
             return if kind == OperationKind::Get { Some(outdated) } else { testbed.current_leader() };
         }
         // Without consensus a client has lost its server if that has died.
-        let moves = !testbed.run.runner.has_server(client) || testbed.dice.one_in(self.moves_one_in);
+        let moves = !testbed.run.runner.has_server(client) || testbed.rng.one_in(self.moves_one_in);
         if moves { Some(testbed.draw_target_server()) } else { None }
     }
 }
 
 /// Without consensus a client may also get a further server, and then chooses among its servers.
 fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) -> Result<(), RunEnd> {
-    let is_further = !testbed.target.has_consensus && testbed.dice.one_in(4);
+    let is_further = !testbed.target.has_consensus && testbed.rng.one_in(4);
     let action = if is_further { Action::Connect(client, server) } else { Action::Join(client, server) };
     if testbed.cluster().is_alive(server) { testbed.perform(action) } else { Ok(()) }
 }

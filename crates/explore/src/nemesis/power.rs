@@ -30,7 +30,7 @@ pub fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 pub fn crash_at_disk_call(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let is_dead = !testbed.cluster().is_alive(server);
-    let count = testbed.dice.below(if is_dead { 16 } else { 6 });
+    let count = testbed.rng.below(if is_dead { 16 } else { 6 });
     let has_calls = testbed.cluster().has_program_disk(server);
     let trigger = if has_calls { CrashTrigger::AfterCalls(count) } else { CrashTrigger::AfterOutputs(count) };
     maybe_tear(testbed, server.into())?;
@@ -51,15 +51,15 @@ pub fn crash_at_disk_call(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// Lets the power fail while a sync is in progress. This finds servers that answer before their sync has ended.
 pub fn crash_during_sync(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let Some(server) = draw_live_server(testbed) else { return Ok(()) };
-    let hits_all = testbed.dice.one_in(2);
+    let hits_all = testbed.rng.one_in(2);
     for slow in testbed.servers_with(|_, other| hits_all || other == server) {
         testbed.inject(ServerAction::Disk(slow.into(), DiskFault::Slow { by: MAX_DELAY }))?;
     }
-    let Testbed { run, traffic, dice, .. } = testbed;
+    let Testbed { run, traffic, rng, .. } = testbed;
     traffic.wait_for(Cue::Sync(server), Vec::new());
     run.wait_until(DISK_USE_LIMIT, &mut |_| traffic.is_reached())?;
     // An early answer needs time to reach its client.
-    let progress = Span::milliseconds(dice.one_of(&[1, 10, 18]));
+    let progress = Span::milliseconds(rng.one_of(&[1, 10, 18]));
     run.wait_until(progress, &mut |_| false)?;
     crash(testbed, if hits_all { SelectedNodes::All } else { server.into() })
 }
@@ -72,7 +72,7 @@ pub fn slow_down_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 fn draw_live_server(testbed: &mut Testbed<'_>) -> Option<NodeName> {
     let (target, alive) = (testbed.draw_target_server(), testbed.servers_with(SimulatedCluster::is_alive));
-    if alive.contains(&target) { Some(target) } else { testbed.dice.any_of(&alive) }
+    if alive.contains(&target) { Some(target) } else { testbed.rng.any_of(&alive) }
 }
 
 fn crash(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
@@ -83,11 +83,11 @@ fn crash(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd
 
 /// The next crash uses the fault up, so it needs no heal.
 fn maybe_tear(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
-    if testbed.dice.one_in(3) { testbed.perform(ServerAction::Disk(servers, DiskFault::Torn)) } else { Ok(()) }
+    if testbed.rng.one_in(3) { testbed.perform(ServerAction::Disk(servers, DiskFault::Torn)) } else { Ok(()) }
 }
 
 /// Servers that stay down are restarted by the nemesis later. Most are restarted at once, because only running servers
 /// acknowledge the writes that the next crash may lose.
 fn maybe_restart(testbed: &mut Testbed<'_>, servers: SelectedNodes) -> Result<(), RunEnd> {
-    if testbed.dice.one_in(3) { Ok(()) } else { testbed.restart(servers) }
+    if testbed.rng.one_in(3) { Ok(()) } else { testbed.restart(servers) }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_core::base::{Dice, Draw, NodeName, Span};
+use splitbrain_core::base::{Draw, NodeName, Rng, Span};
 use splitbrain_script::{Phase, Source, parse};
 use splitbrain_sim::experiment::{Script, TABLE, ThreadMode, client_programs, networked_program};
 
@@ -148,33 +148,33 @@ impl ProgramSchedule {
         traffic: TrafficObserver,
         no_waits_from_line: Option<usize>,
     ) -> Result<(), RunEnd> {
-        let (mut plan, mut dice) = (self.plan_for_seed(seed), Dice::new(Draw::of(seed).named("program")));
-        self.draw_load(&mut plan, &mut dice);
+        let (mut plan, mut rng) = (self.plan_for_seed(seed), Rng::new(Draw::of(seed).named("program")));
+        self.draw_load(&mut plan, &mut rng);
         self.begin(run, &plan)?;
         // The end of a workload takes most of the time, and adds little to the responses that are checked already.
         let ends_early = plan.first_slot().position == plan.lines.len()
             && run.runner.judges_workload_so_far()
             && !seed.is_multiple_of(WHOLE_EVERY);
         // The timeouts of a program are unknown.
-        let timeout = Span::milliseconds(dice.one_of(&[200, 400, 1_000]));
-        let mut testbed = Testbed::new(run, self.cluster.clone(), timeout, traffic, dice);
+        let timeout = Span::milliseconds(rng.one_of(&[200, 400, 1_000]));
+        let mut testbed = Testbed::new(run, self.cluster.clone(), timeout, traffic, rng);
         testbed.no_waits_from_line = no_waits_from_line;
         fill_windows(&mut Nemesis::new(testbed, faults_for(&self.cluster, &self.kinds)), &plan)?;
         if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
     /// Draws the rate and the clients of a generated workload. The seeds of other plans depend on these draws too.
-    fn draw_load(&self, plan: &mut Plan, dice: &mut Dice) {
+    fn draw_load(&self, plan: &mut Plan, rng: &mut Rng) {
         let workload = plan.generated_workload().cloned();
         // An impossible order of responses takes many requests at once. Elsewhere a high rate only makes runs slow.
-        let rate = dice.one_of(match workload.as_ref().map(|workload| &*workload.name) {
+        let rate = rng.one_of(match workload.as_ref().map(|workload| &*workload.name) {
             Some(name) if name == "lin-kv" || name.starts_with("txn-") => &[20, 50],
             // Only the writes just before a fault are at risk, but each write costs a read from every server.
             Some("durable") => &[10, 20],
             _ => &[2, 10],
         });
         // A client waits long for a server that is dead or cut off, and must not be the only one of that server.
-        let clients = Some(self.cluster.servers.len() as u32 * dice.one_of(&[3, 8]));
+        let clients = Some(self.cluster.servers.len() as u32 * rng.one_of(&[3, 8]));
         if let Some(workload) = workload {
             plan.replace_setup(&Action::Workload(WorkloadSetup { rate, clients, ..workload }));
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use splitbrain_core::base::{Dice, NodeName, Span};
+use splitbrain_core::base::{NodeName, Rng, Span};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
@@ -42,7 +42,7 @@ pub struct Testbed<'r> {
     /// About how long servers wait until they suspect a fault.
     pub timeout: Span,
     pub traffic: TrafficObserver,
-    pub dice: Dice,
+    pub rng: Rng,
     /// For each active fault, the action that heals it.
     pub pending_heals: Vec<Action>,
     /// The message in flight that the next command is about.
@@ -54,19 +54,13 @@ pub struct Testbed<'r> {
 }
 
 impl<'r> Testbed<'r> {
-    pub fn new(
-        run: &'r mut LiveRun,
-        target: ClusterShape,
-        timeout: Span,
-        traffic: TrafficObserver,
-        dice: Dice,
-    ) -> Self {
+    pub fn new(run: &'r mut LiveRun, target: ClusterShape, timeout: Span, traffic: TrafficObserver, rng: Rng) -> Self {
         Self {
             run,
             target,
             timeout,
             traffic,
-            dice,
+            rng,
             pending_heals: Vec::new(),
             focus: None,
             no_waits_from_line: None,
@@ -137,7 +131,7 @@ impl<'r> Testbed<'r> {
     /// Draws the message that the next command is about.
     pub fn choose_focus(&mut self) {
         let in_flight = self.targetable(self.cluster().messages_in_flight());
-        self.focus = self.dice.any_of(&in_flight);
+        self.focus = self.rng.any_of(&in_flight);
     }
 
     /// Returns the name of a type, unless a script cannot name it: programs choose their types freely.
@@ -158,15 +152,15 @@ impl<'r> Testbed<'r> {
     pub fn draw_target_server(&mut self) -> NodeName {
         let (sender, recipient) = self.focus.map(|focus| (focus.from, focus.to)).unzip();
         let candidates = [(3, sender), (2, recipient), (3, self.draw_claimed_leader()), (2, None)];
-        let drawn = self.dice.weighted(&candidates);
-        drawn.filter(|node| node.is_server()).unwrap_or_else(|| self.dice.one_of(&self.target.servers))
+        let drawn = self.rng.weighted(&candidates);
+        drawn.filter(|node| node.is_server()).unwrap_or_else(|| self.rng.one_of(&self.target.servers))
     }
 
     /// Draws one of the servers that say they lead. Some may have been deposed.
     fn draw_claimed_leader(&mut self) -> Option<NodeName> {
         let leaders =
             self.servers_with(|cluster, server| cluster.reported_status(server).role == Some(ServerRole::Leader));
-        self.dice.any_of(&leaders).or_else(|| self.current_leader())
+        self.rng.any_of(&leaders).or_else(|| self.current_leader())
     }
 
     /// Returns the server that leads in the greatest term. Programs do not say who leads, so there it is a guess.
@@ -181,7 +175,7 @@ impl<'r> Testbed<'r> {
         let newest = self.target.servers.iter().map(|server| status(server).term).max()?;
         let outdated = self.servers_with(|cluster, server| cluster.is_alive(server) && status(&server).term < newest);
         let deposed = outdated.iter().copied().find(|server| status(server).role == Some(ServerRole::Leader));
-        deposed.or_else(|| self.dice.any_of(&outdated))
+        deposed.or_else(|| self.rng.any_of(&outdated))
     }
 
     pub fn servers_with(&self, is_meant: impl Fn(&SimulatedCluster, NodeName) -> bool) -> Vec<NodeName> {
@@ -191,6 +185,6 @@ impl<'r> Testbed<'r> {
     /// Draws a server beside this one; that one itself if there is no other.
     pub fn other_server(&mut self, one: NodeName) -> NodeName {
         let others = self.servers_with(|_, server| server != one);
-        self.dice.any_of(&others).unwrap_or(one)
+        self.rng.any_of(&others).unwrap_or(one)
     }
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use splitbrain_core::base::{NodeName, Shard, grouped, whole_number};
-use splitbrain_crashes::MOST_SEEDS;
+use splitbrain_crashes::MAX_SEEDS;
 
 use crate::arguments::explore::FOUND;
 use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last};
@@ -72,8 +72,8 @@ fn server(text: &str) -> Result<NodeName, String> {
 
 fn seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     let (first, last) = first_and_last(text)?;
-    if last - first >= MOST_SEEDS {
-        return Err(format!("the range may have at most {} seeds", grouped(MOST_SEEDS)));
+    if last - first >= MAX_SEEDS {
+        return Err(format!("the range may have at most {} seeds", grouped(MAX_SEEDS)));
     }
     Ok(first..=last)
 }

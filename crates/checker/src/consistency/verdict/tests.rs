@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 
 use super::*;
 use crate::consistency::model::{Effect, ModelState};
@@ -112,19 +112,19 @@ fn assert_first_wrong_answer_is_named(operations: &[CheckedOperation], model: Mo
 /// `draw` makes the action with a number from the actions that have taken effect.
 fn of_right_store(
     count: u64,
-    dice: &mut Dice,
-    draw: impl Fn(u64, &[HistoryAction], &mut Dice) -> HistoryAction,
+    rng: &mut Rng,
+    draw: impl Fn(u64, &[HistoryAction], &mut Rng) -> HistoryAction,
 ) -> Vec<CheckedOperation> {
     let (mut actions, mut operations) = (Vec::new(), Vec::new());
     for number in 0..count {
-        let action = draw(number, &actions, dice);
-        let is_unknown = !action.is_read() && dice.below(5) == 0;
-        if !is_unknown || dice.below(2) == 0 {
+        let action = draw(number, &actions, rng);
+        let is_unknown = !action.is_read() && rng.below(5) == 0;
+        if !is_unknown || rng.below(2) == 0 {
             actions.push(action.clone());
         }
         // The last digits make all lines differ.
         let line = |time: u64| 10 + 2 * (time * count + number);
-        let (begun, ended) = (line(number + dice.below(4)), line(number + 3 + dice.below(4)) + 1);
+        let (begun, ended) = (line(number + rng.below(4)), line(number + 3 + rng.below(4)) + 1);
         let (process, ended) = (number.to_string(), (!is_unknown).then_some(ended));
         operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
     }
@@ -133,12 +133,12 @@ fn of_right_store(
 }
 
 /// Returns the next action on a register whose values all differ.
-fn on_register(number: u64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+fn on_register(number: u64, before: &[HistoryAction], rng: &mut Rng) -> HistoryAction {
     let held = before.iter().rev().find_map(|action| match action {
         HistoryAction::Write(value) | HistoryAction::Replace(_, value) => Some(value.clone()),
         _ => None,
     });
-    match (dice.below(7), held, dice.below(number + 1).to_string()) {
+    match (rng.below(7), held, rng.below(number + 1).to_string()) {
         (0 | 1, Some(held), _) => HistoryAction::Replace(held, number.to_string()),
         (2 | 3, held, _) => HistoryAction::Read(held),
         (4, held, other) if held.as_ref() != Some(&other) => HistoryAction::Differs(other),
@@ -147,47 +147,47 @@ fn on_register(number: u64, before: &[HistoryAction], dice: &mut Dice) -> Histor
 }
 
 /// Returns the next action on a counter, to which `least` or a little more is added.
-fn on_counter(least: i64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+fn on_counter(least: i64, before: &[HistoryAction], rng: &mut Rng) -> HistoryAction {
     let added = |action: &HistoryAction| if let HistoryAction::Add(more) = action { more.parse().unwrap() } else { 0 };
-    match dice.below(2) {
+    match rng.below(2) {
         0 => HistoryAction::Read(Some(before.iter().map(added).sum::<i64>().to_string())),
-        _ => HistoryAction::Add((least + dice.below(4).cast_signed()).to_string()),
+        _ => HistoryAction::Add((least + rng.below(4).cast_signed()).to_string()),
     }
 }
 
 /// Returns the next action on a string that is written and appended to.
-fn on_text(number: u64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+fn on_text(number: u64, before: &[HistoryAction], rng: &mut Rng) -> HistoryAction {
     let held = before.iter().fold(String::new(), |held, action| match action {
         HistoryAction::Write(text) => text.clone(),
         HistoryAction::Append(more) => held + more,
         _ => held,
     });
-    match dice.below(5) {
+    match rng.below(5) {
         0 => HistoryAction::Write(number.to_string()),
         1 | 2 => HistoryAction::Append(number.to_string()),
         _ => HistoryAction::Read(Some(held)),
     }
 }
 
-type DrawAction = fn(u64, &[HistoryAction], &mut Dice) -> HistoryAction;
+type DrawAction = fn(u64, &[HistoryAction], &mut Rng) -> HistoryAction;
 const RIGHT_STORES: [(ModelName, DrawAction); 4] = [
     (ModelName::Register, on_register),
     (ModelName::Text, on_text),
-    (ModelName::Counter, |_, before, dice| on_counter(0, before, dice)),
-    (ModelName::Counter, |_, before, dice| on_counter(-2, before, dice)),
+    (ModelName::Counter, |_, before, rng| on_counter(0, before, rng)),
+    (ModelName::Counter, |_, before, rng| on_counter(-2, before, rng)),
 ];
 
 /// Histories that hold, and the same with one value changed, are close to the border between both verdicts.
 #[test]
 fn histories_with_one_changed_answer_are_judged_as_by_trial() {
-    let mut dice = Dice::new(Draw::of(6).named("changed"));
+    let mut rng = Rng::new(Draw::of(6).named("changed"));
     for (model, draw) in RIGHT_STORES {
         let mut held = 0;
         for _ in 0..1_000 {
-            let mut operations = of_right_store(8, &mut dice, draw);
+            let mut operations = of_right_store(8, &mut rng, draw);
             assert!(is_judged_as_by_trial(&operations, model), "{operations:?}");
-            let other = dice.below(8).to_string();
-            match &mut operations[dice.index(8)].action {
+            let other = rng.below(8).to_string();
+            match &mut operations[rng.index(8)].action {
                 HistoryAction::Read(found) => *found = Some(other),
                 HistoryAction::Replace(from, _) | HistoryAction::Differs(from) => *from = other,
                 _ => continue,
@@ -201,12 +201,12 @@ fn histories_with_one_changed_answer_are_judged_as_by_trial() {
 /// Only the last operations before a wrong answer are searched for other answers. The others must leave the right state.
 #[test]
 fn a_long_history_names_what_was_possible() {
-    let mut dice = Dice::new(Draw::of(7).named("long"));
+    let mut rng = Rng::new(Draw::of(7).named("long"));
     for (model, draw) in &RIGHT_STORES {
         let (mut actions, mut operations) = (Vec::new(), Vec::new());
         // Each operation ends before the next one begins, so a read has just one possible answer.
         for number in 0..1_500 {
-            let (action, begun) = (draw(number, &actions, &mut dice), 10 + 2 * number);
+            let (action, begun) = (draw(number, &actions, &mut rng), 10 + 2 * number);
             actions.push(action.clone());
             let (process, ended) = ("0".to_owned(), Some(begun + 1));
             operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
@@ -243,32 +243,32 @@ fn a_wrong_read_of_a_set_names_the_elements_that_make_it_wrong() {
 
 #[test]
 fn trying_every_order_finds_the_same() {
-    let mut dice = Dice::new(Draw::of(1).named("histories"));
+    let mut rng = Rng::new(Draw::of(1).named("histories"));
     for model in [ModelName::Register, ModelName::Text, ModelName::Set, ModelName::Counter] {
         let mut held = 0;
         for _ in 0..1_500 {
             let mut operations = Vec::new();
             for number in 0..7 {
-                let value = dice.below(3).to_string();
-                let is_read = dice.below(2) == 0;
+                let value = rng.below(3).to_string();
+                let is_read = rng.below(2) == 0;
                 let found = Some(value.clone()).filter(|value| value != "2");
                 let action = match (model, is_read) {
-                    (ModelName::Register, true) if dice.below(4) == 0 => HistoryAction::Differs(value),
+                    (ModelName::Register, true) if rng.below(4) == 0 => HistoryAction::Differs(value),
                     (ModelName::Register | ModelName::Counter, true) => HistoryAction::Read(found),
-                    (ModelName::Text, true) => HistoryAction::Read(found.map(|value| value.repeat(1 + dice.index(2)))),
+                    (ModelName::Text, true) => HistoryAction::Read(found.map(|value| value.repeat(1 + rng.index(2)))),
                     (ModelName::Set, true) => {
-                        HistoryAction::ReadAll((0..dice.below(3)).map(|one| one.to_string()).collect())
+                        HistoryAction::ReadAll((0..rng.below(3)).map(|one| one.to_string()).collect())
                     }
-                    (ModelName::Register, false) if dice.below(2) == 0 => {
-                        HistoryAction::Replace(value, dice.below(3).to_string())
+                    (ModelName::Register, false) if rng.below(2) == 0 => {
+                        HistoryAction::Replace(value, rng.below(3).to_string())
                     }
                     (ModelName::Register, false) => HistoryAction::Write(value),
-                    (ModelName::Text, false) if dice.below(3) == 0 => HistoryAction::Write(value),
+                    (ModelName::Text, false) if rng.below(3) == 0 => HistoryAction::Write(value),
                     (ModelName::Text, false) => HistoryAction::Append(value),
                     (ModelName::Set | ModelName::Counter, false) => HistoryAction::Add(value),
                 };
-                let begun = 100 * dice.below(6) + number;
-                let ended = (is_read || dice.below(4) > 0).then(|| begun + 10 + 100 * dice.below(5));
+                let begun = 100 * rng.below(6) + number;
+                let ended = (is_read || rng.below(4) > 0).then(|| begun + 10 + 100 * rng.below(5));
                 operations.push(CheckedOperation {
                     process: number.to_string(),
                     key: None,
@@ -377,19 +377,19 @@ fn has_an_order(left: &[Vec<CheckedOperation>], held: &BTreeMap<Option<String>, 
 
 #[test]
 fn sequential_consistency_is_what_trying_every_order_finds() {
-    let mut dice = Dice::new(Draw::of(3).named("sequential"));
+    let mut rng = Rng::new(Draw::of(3).named("sequential"));
     let (mut held, mut linearizable) = (0, 0);
     for _ in 0..2_000 {
         let mut operations = Vec::new();
         for line in 0..8 {
-            let value = dice.below(3).to_string();
-            let action = match dice.below(5) {
+            let value = rng.below(3).to_string();
+            let action = match rng.below(5) {
                 0 | 1 => HistoryAction::Write(value),
-                2 => HistoryAction::Replace(value, dice.below(3).to_string()),
+                2 => HistoryAction::Replace(value, rng.below(3).to_string()),
                 _ => HistoryAction::Read(Some(value).filter(|value| value != "0")),
             };
-            let (process, key) = (dice.below(3).to_string(), Some(dice.below(2).to_string()));
-            let ended = (action.is_read() || dice.below(8) > 0).then_some(2 * line + 1);
+            let (process, key) = (rng.below(3).to_string(), Some(rng.below(2).to_string()));
+            let ended = (action.is_read() || rng.below(8) > 0).then_some(2 * line + 1);
             operations.push(CheckedOperation { process, key, action, command: None, begun: 2 * line, ended });
         }
         // A process makes no further operation after one of unknown outcome.
@@ -420,17 +420,17 @@ fn sequential_consistency_is_what_trying_every_order_finds() {
 #[test]
 #[ignore = "slow"]
 fn registers_whose_writes_differ_are_judged_as_by_trial() {
-    let mut dice = Dice::new(Draw::of(4).named("register"));
+    let mut rng = Rng::new(Draw::of(4).named("register"));
     let model = ModelName::Register;
     let mut held = 0;
     for _ in 0..10_000 {
         let mut operations = Vec::new();
         for number in 0..7_u64 {
-            let value = Some(dice.below(8)).filter(|value| *value < 7).map(|value| value.to_string());
-            let is_read = dice.below(2) == 0;
+            let value = Some(rng.below(8)).filter(|value| *value < 7).map(|value| value.to_string());
+            let is_read = rng.below(2) == 0;
             let action = if is_read { HistoryAction::Read(value) } else { HistoryAction::Write(number.to_string()) };
-            let begun = 10 * dice.below(12) + number;
-            let ended = (is_read || dice.below(6) > 0).then(|| begun + 10 * (1 + dice.below(8)));
+            let begun = 10 * rng.below(12) + number;
+            let ended = (is_read || rng.below(6) > 0).then(|| begun + 10 * (1 + rng.below(8)));
             let process = number.to_string();
             operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
         }
@@ -443,19 +443,19 @@ fn registers_whose_writes_differ_are_judged_as_by_trial() {
 /// If reads show the order of all changes, no order is tried. The verdict and the order must be right all the same.
 #[test]
 fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
-    let mut dice = Dice::new(Draw::of(5).named("ordered"));
+    let mut rng = Rng::new(Draw::of(5).named("ordered"));
     for model in [ModelName::Text, ModelName::Set] {
         let (mut held, count) = (0, 10_000 / test_series::one_of(10) as u32);
         for _ in 0..count {
             let mut changes: Vec<_> = ["a", "ba", "c", "dd"].map(str::to_owned).to_vec();
             for index in 1..changes.len() {
-                changes.swap(index, dice.index(index + 1));
+                changes.swap(index, rng.index(index + 1));
             }
             let mut operations = Vec::new();
             for number in 0..7_u64 {
                 let is_change = usize::try_from(number).is_ok_and(|number| number < changes.len());
-                let mut known: Vec<_> = changes[..dice.index(changes.len() + 1)].to_vec();
-                if known.len() > 1 && dice.below(8) == 0 {
+                let mut known: Vec<_> = changes[..rng.index(changes.len() + 1)].to_vec();
+                if known.len() > 1 && rng.below(8) == 0 {
                     known.swap(0, 1);
                 }
                 let action = match model {
@@ -466,8 +466,8 @@ fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
                     ModelName::Text => HistoryAction::Read(Some(known.concat()).filter(|text| !text.is_empty())),
                     _ => HistoryAction::ReadAll(known),
                 };
-                let begun = 10 * dice.below(9) + number;
-                let ended = (!is_change || dice.below(6) > 0).then(|| begun + 10 * (2 + dice.below(8)));
+                let begun = 10 * rng.below(9) + number;
+                let ended = (!is_change || rng.below(6) > 0).then(|| begun + 10 * (2 + rng.below(8)));
                 let process = number.to_string();
                 operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
             }

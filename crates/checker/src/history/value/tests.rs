@@ -1,6 +1,6 @@
 //! Compares values in all their spellings.
 
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 
 use super::*;
 
@@ -75,11 +75,11 @@ enum Model {
 
 impl Model {
     /// Returns a random value. Collections are not empty, because [`VALUES`] has the empty ones.
-    fn random(dice: &mut Dice, depth: u32) -> Self {
-        let (kind, length) = (if depth == 0 { 0 } else { dice.below(4) }, 1 + dice.below(3));
+    fn random(rng: &mut Rng, depth: u32) -> Self {
+        let (kind, length) = (if depth == 0 { 0 } else { rng.below(4) }, 1 + rng.below(3));
         // The key `:a` is left out, so that no map equals a row.
-        let row = std::iter::repeat_with(|| dice.index(VALUES.len())).find(|row| VALUES[*row] != [":a"]).unwrap();
-        let mut item = || Self::random(dice, depth - 1);
+        let row = std::iter::repeat_with(|| rng.index(VALUES.len())).find(|row| VALUES[*row] != [":a"]).unwrap();
+        let mut item = || Self::random(rng, depth - 1);
         match kind {
             0 => Self::Row(row),
             1 => Self::List((0..length).map(|_| item()).collect()),
@@ -88,24 +88,24 @@ impl Model {
         }
     }
 
-    fn spelled(&self, dice: &mut Dice) -> String {
+    fn spelled(&self, rng: &mut Rng) -> String {
         let (mut items, open, close): (Vec<_>, _, _) = match self {
-            Self::Row(row) => return VALUES[*row][dice.index(VALUES[*row].len())].to_owned(),
+            Self::Row(row) => return VALUES[*row][rng.index(VALUES[*row].len())].to_owned(),
             Self::List(items) => {
-                let (open, close) = [("[", "]"), ("(", ")")][dice.index(2)];
-                (items.iter().map(|item| item.spelled(dice)).collect(), open, close)
+                let (open, close) = [("[", "]"), ("(", ")")][rng.index(2)];
+                (items.iter().map(|item| item.spelled(rng)).collect(), open, close)
             }
-            Self::Set(items) => (items.iter().map(|item| item.spelled(dice)).collect(), "#{", "}"),
+            Self::Set(items) => (items.iter().map(|item| item.spelled(rng)).collect(), "#{", "}"),
             Self::Map(entries) => {
-                let entry = |(key, value): (&Self, &Self)| format!("{} {}", key.spelled(dice), value.spelled(dice));
+                let entry = |(key, value): (&Self, &Self)| format!("{} {}", key.spelled(rng), value.spelled(rng));
                 (entries.iter().map(entry).collect(), "{", "}")
             }
         };
         if !matches!(self, Self::List(_)) {
-            let first = dice.index(items.len());
+            let first = rng.index(items.len());
             items.swap(0, first);
         }
-        let gap = [" ", ",", "\r\n", " ; ] \"\n", " #_ [1 2] ", " #_#_ 1 2 "][dice.index(6)];
+        let gap = [" ", ",", "\r\n", " ; ] \"\n", " #_ [1 2] ", " #_#_ 1 2 "][rng.index(6)];
         format!("{open}{}{close}", items.join(gap))
     }
 }
@@ -127,11 +127,11 @@ fn spellings_are_equal_exactly_within_their_row() {
 
 #[test]
 fn random_values_are_equal_exactly_if_their_models_are() {
-    let mut dice = Dice::new(Draw::of(1).named("values"));
+    let mut rng = Rng::new(Draw::of(1).named("values"));
     let mut seen = BTreeMap::new();
     for round in 0..3_000 {
-        let model = Model::random(&mut dice, round % 4);
-        let (one, other) = (model.spelled(&mut dice), model.spelled(&mut dice));
+        let model = Model::random(&mut rng, round % 4);
+        let (one, other) = (model.spelled(&mut rng), model.spelled(&mut rng));
         let value = read(&one);
         assert_eq!(value, read(&other), "{one} and {other}");
         assert_eq!(value, read(&as_edn(&value)), "{one} is printed as EDN");
@@ -154,8 +154,8 @@ fn invalid_values_are_refused() {
 fn any_text_is_read_or_refused() {
     let pieces: Vec<_> =
         "{|}|[|]|(|)|#|#_|\"|\\|:f| 1|nil|;|\n|,|é|#x |0|e|M|-|/|u|#inst \"|2024|:".split('|').collect();
-    let mut dice = Dice::new(Draw::of(1).named("edn"));
-    let mut text = || (0..dice.below(9)).map(|_| pieces[dice.index(pieces.len())]).collect::<String>();
+    let mut rng = Rng::new(Draw::of(1).named("edn"));
+    let mut text = || (0..rng.below(9)).map(|_| pieces[rng.index(pieces.len())]).collect::<String>();
     let valid = (0..20_000).filter(|_| read_value(&text()).is_ok()).count();
     assert!((500..19_000).contains(&valid), "both happen often: {valid}");
 }

@@ -2,7 +2,7 @@
 //! all orders.
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::base::{Draw, Rng};
 use splitbrain_core::wire::ErrorCode;
 
 use crate::history::{Call, CallOutcome};
@@ -232,7 +232,7 @@ fn is_allowed(history: &[Transaction], values: Values, level: IsolationLevel) ->
 
 /// Returns a random history. Each transaction reads from some state that was there, or from the last one, and now and
 /// then something else.
-fn history(rng: &mut Dice, values: Values, level: IsolationLevel) -> Vec<Transaction> {
+fn history(rng: &mut Rng, values: Values, level: IsolationLevel) -> Vec<Transaction> {
     // The weaker levels are tried with all orders of versions, which are many more.
     let is_weak = level < IsolationLevel::SnapshotIsolation;
     let (count, most_writes) = if is_weak { (2 + rng.index(3), 4) } else { (2 + rng.index(4), 8) };
@@ -295,7 +295,7 @@ fn verdicts_on_transactions_are_those_of_trying_every_order() {
         for ConsistencyModel { name, above: level, .. } in
             ConsistencyModel::ALL.into_iter().filter(ConsistencyModel::is_level)
         {
-            let mut rng = Dice::new(Draw::of(1).named(name));
+            let mut rng = Rng::new(Draw::of(1).named(name));
             let mut held = 0;
             for _ in 0..count() {
                 let history = history(&mut rng, values, level);

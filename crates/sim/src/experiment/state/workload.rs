@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
-use splitbrain_core::base::{Dice, Draw, NodeName, Span, Time};
+use splitbrain_core::base::{Draw, NodeName, Rng, Span, Time};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
@@ -67,7 +67,7 @@ pub struct WorkloadRun {
     pub earlier_messages: u64,
     /// When the next request begins. `None` if no further request begins before the end.
     next: Option<Time>,
-    rng: Dice,
+    rng: Rng,
     /// The number of begins and ends of requests so far.
     moments: u64,
 }
@@ -116,7 +116,7 @@ pub struct Pace {
 
 impl Pace {
     /// Returns a time that is uniform between 0 and twice the interval, so that the average is the interval.
-    fn random_interval(self, rng: &mut Dice) -> Span {
+    fn random_interval(self, rng: &mut Rng) -> Span {
         Span(rng.below(self.interval.unwrap_or_default().times(2).0 + 1))
     }
 }
@@ -139,7 +139,7 @@ impl WorkloadRun {
         pace: Pace,
     ) -> Self {
         let now = cluster.now();
-        let mut rng = Dice::new(Draw::of(cluster.seed).named("workload").named(kind.name));
+        let mut rng = Rng::new(Draw::of(cluster.seed).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
         let servers = servers.iter().cycle();
         let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));

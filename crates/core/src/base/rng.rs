@@ -7,12 +7,12 @@ use crate::base::draw::Draw;
 
 /// A generator of random draws: a key, and the number of draws made from it so far.
 #[derive(Clone, Debug)]
-pub struct Dice {
+pub struct Rng {
     key: Draw,
     drawn: u64,
 }
 
-impl Dice {
+impl Rng {
     /// Returns a generator that draws from `key`.
     #[must_use]
     pub fn new(key: Draw) -> Self {
