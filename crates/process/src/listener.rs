@@ -46,9 +46,12 @@ pub(super) struct ListenerMonitor {
 }
 
 impl ListenerMonitor {
-    /// Returns `None` for a built-in node.
+    /// Returns `None` for a built-in node, and for one that is meant to listen.
     pub fn new(name: NodeName, process: NodeProcess, runtime: Runtime) -> Option<Self> {
         let NodeProcess::Guard(guard) = process else { return None };
+        if runtime == Runtime::SupervisedSockets {
+            return None;
+        }
         let has_shim = runtime == Runtime::Shim;
         Some(Self { name, guard, seen: None, has_shim, stall: None, stalled_polls: 0 })
     }

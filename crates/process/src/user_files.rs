@@ -41,6 +41,8 @@ pub(super) struct UserFiles {
     /// Later files are the work of nodes.
     started: SystemTime,
     listed: BTreeSet<PathBuf>,
+    /// The originals that are not yet in the index, which a run needs only if its nodes have files.
+    unindexed: Vec<OriginalFile>,
     originals: BTreeMap<Clue, Vec<Rc<OriginalFile>>>,
     /// The originals that were found in this run.
     found: BTreeSet<PathBuf>,
@@ -48,7 +50,13 @@ pub(super) struct UserFiles {
 
 impl Default for UserFiles {
     fn default() -> Self {
-        Self { started: SystemTime::now(), listed: BTreeSet::new(), originals: BTreeMap::new(), found: BTreeSet::new() }
+        Self {
+            started: SystemTime::now(),
+            listed: BTreeSet::new(),
+            unindexed: Vec::new(),
+            originals: BTreeMap::new(),
+            found: BTreeSet::new(),
+        }
     }
 }
 
@@ -66,7 +74,7 @@ impl UserFiles {
             let sampled = if metadata.mode() & STICKY == 0 { MAX_SAMPLED } else { 0 };
             for (index, (path, file)) in files_below(root, MAX_LISTED).enumerate() {
                 let describe = if index < sampled { OriginalFile::with_sample } else { OriginalFile::new };
-                self.add(describe(path, &file));
+                self.unindexed.push(describe(path, &file));
             }
         }
     }
@@ -78,11 +86,11 @@ impl UserFiles {
         // It describes the host, so it must not stay in the record.
         let _ = fs::remove_file(path);
         for original in lines.lines().flat_map(serde_json::from_str) {
-            self.add(original);
+            self.unindexed.push(original);
         }
     }
 
-    fn add(&mut self, original: OriginalFile) {
+    fn index(&mut self, original: OriginalFile) {
         if original.born.is_none_or(|time| time > self.started) {
             return;
         }
@@ -102,6 +110,9 @@ impl UserFiles {
         // Nothing is listed for confined programs, which cannot move the user's files.
         if self.listed.is_empty() {
             return false;
+        }
+        for original in std::mem::take(&mut self.unindexed) {
+            self.index(original);
         }
         // A file that is older than the run was renamed into it. The directory shows the file system's own clock.
         let start = directory.and_then(|directory| directory.created().ok()).map(|time| time.min(self.started));
