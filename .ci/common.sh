@@ -6,8 +6,11 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export CARGO_TARGET_DIR    # also for the packages outside the workspace
 export CARGO_INCREMENTAL=0 # everything is built once
-# The slow tests save more time in an optimized build than that build costs. Debug assertions stay on.
+# The slow tests save more time in an optimized build than that build costs.
 export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
+export CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=true
+# The slow tests keep their CPUs busy, and have time limits.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 1))}
 # Tools, and builds that must not replace the ordinary one.
 cache=$CARGO_TARGET_DIR/ci
 
