@@ -53,7 +53,7 @@ pub fn run(text: &str, setup: Setup<impl Spawner + 'static>, readers: Vec<Box<dy
 pub fn trace_in_memory(protocol: &'static Protocol, script: &str) -> String {
     let (writer, lines) = TraceLines::in_memory();
     let setup = Setup { protocol, form: OutputForm::Plain, spawner: InMemory };
-    let Run { verdict, out, err } = run(script, setup, Some(writer));
+    let Run { verdict, out, err } = run(script, setup, vec![Box::new(writer)]);
     assert!(verdict <= Verdict::Failed, "{out}{err}");
     lines.text()
 }
