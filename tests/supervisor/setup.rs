@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 use crate::support::binary::{Run, golden};
-use crate::support::python::search_path;
+use crate::support::python::program_paths;
 
 /// The start of a script whose nodes only run what `exec` gives them.
 pub const IDLE_SERVERS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n";
@@ -25,12 +25,7 @@ pub fn directory_with(compiler: &[&str], source: &str) -> TempDir {
 pub fn master_after(launch: &str, directory: &Path) -> Command {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{launch} \"$@\""), "sh", env!("CARGO_BIN_EXE_master"), "--time", "virtual"]);
-    command
-        .current_dir(directory)
-        .env("PATH", search_path())
-        .env_remove("CI")
-        .env_remove("TF_BUILD")
-        .env("COLUMNS", "0");
+    command.current_dir(directory).envs(program_paths()).env_remove("CI").env_remove("TF_BUILD").env("COLUMNS", "0");
     command
 }
 

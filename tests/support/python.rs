@@ -24,6 +24,12 @@ pub fn search_path() -> &'static str {
     &PATH
 }
 
+/// Returns the variables by which programs and their libraries are found. Cargo's `LD_LIBRARY_PATH` would cost every
+/// supervised process more than a hundred trapped syscalls.
+pub fn program_paths() -> [(&'static str, &'static str); 2] {
+    [("PATH", search_path()), ("LD_LIBRARY_PATH", "")]
+}
+
 static INTERPRETER: LazyLock<Option<String>> = LazyLock::new(|| {
     let program = "import sys; assert sys.version_info >= (3, 10); print(sys.executable, end='')";
     for candidate in ["/usr/bin/python3", "python3"] {

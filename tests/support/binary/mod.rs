@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::support::files::repository_view;
-use crate::support::python::search_path;
+use crate::support::python::program_paths;
 use crate::support::waiting::holds_within;
 
 /// The longest that any run under test may take: one that takes longer hangs.
@@ -97,7 +97,7 @@ pub fn master_in(folder: &Path) -> Command {
     command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
-    command.env("PATH", search_path());
+    command.envs(program_paths());
     command
 }
 
