@@ -28,7 +28,7 @@ use crate::wait::{Channel, EventWait, WaitReason};
 const ALWAYS_READY: PollFlags = PollFlags::IN.union(PollFlags::OUT).union(PollFlags::RDNORM).union(PollFlags::WRNORM);
 
 /// A file, and the events that a thread wants from it.
-pub type EpollInterest = (Rc<Descriptor>, PollFlags);
+pub type FileInterest = (Rc<Descriptor>, PollFlags);
 
 impl Supervisor {
     /// Notifies the waiters of all files that have changed since the last call, and closes the IP sockets
@@ -60,9 +60,9 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         syscall: &Registers,
-        interests: Vec<EpollInterest>,
+        interests: Vec<FileInterest>,
         interruption: Option<Handled>,
-        finish: impl FnOnce(&mut Self, Vec<EpollInterest>, Vec<PollFlags>) -> Handled + 'static,
+        finish: impl FnOnce(&mut Self, Vec<FileInterest>, Vec<PollFlags>) -> Handled + 'static,
     ) -> Handled {
         let known = self.poll_kernel_files(tid, &interests);
         let unknown = interests.iter().zip(&known).filter(|(_, events)| events.is_none());
@@ -105,7 +105,7 @@ impl Supervisor {
     }
 
     /// Returns the events that the kernel has for each file; `None` where only the thread itself can tell.
-    fn poll_kernel_files(&self, tid: Tid, interests: &[EpollInterest]) -> Vec<Option<PollFlags>> {
+    fn poll_kernel_files(&self, tid: Tid, interests: &[FileInterest]) -> Vec<Option<PollFlags>> {
         let dups = || interests.iter().map(|(file, _)| self.pollable_dup(tid, file));
         let mut pollfds: Vec<_> =
             dups().zip(interests).filter_map(|(dup, (_, wanted))| Some(PollFd::new(dup?, *wanted))).collect();
@@ -145,7 +145,7 @@ impl Supervisor {
     }
 
     /// Returns the reason for waiting until one of these files, which are not ready, may have changed.
-    pub fn watch(&self, tid: Tid, interests: Vec<EpollInterest>) -> WaitReason {
+    pub fn watch(&self, tid: Tid, interests: Vec<FileInterest>) -> WaitReason {
         let mut watch = EventWait::default();
         for (file, wanted) in interests {
             watch.channels.extend(file.epoll_id.get().copied().flatten().map(Channel::Epoll));

@@ -16,7 +16,7 @@ use crate::action::SyscallAction::{Block, PassThrough, Restart, Return};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::Tid;
-use crate::readiness::EpollInterest;
+use crate::readiness::FileInterest;
 use crate::registers::{Registers, failure, is_interruption};
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
@@ -62,7 +62,7 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         rest: Registers,
-        interests: Vec<EpollInterest>,
+        interests: Vec<FileInterest>,
         total: u64,
         deadline: Option<Nanoseconds>,
     ) -> Handled {
