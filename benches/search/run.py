@@ -100,7 +100,7 @@ def watch(process: subprocess.Popen[bytes], errors: Path, budget_seconds: float)
         text = errors.read_text(errors="replace")
         cpu_seconds = max(cpu_seconds, sum(process_tree(process.pid).values()))
         if found := re.search(r"^found: seed (\d+)\W*(.*)\n", text, re.MULTILINE):
-            return Row("found", found[1], cpu_seconds, found[2])
+            return Row("found", found[1], cpu_seconds, found[2].removesuffix("; shrinking"))
         if exited and process.wait() != 0:
             return Row("error", "-", cpu_seconds, f"exit code {process.returncode}: {' '.join(text.split())[-300:]}")
         if exited or cpu_seconds > budget_seconds:
