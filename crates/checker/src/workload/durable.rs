@@ -140,12 +140,12 @@ impl ReadBackWrite<'_> {
     }
 }
 
-fn key_of(call: &Call) -> u64 {
+pub(super) fn key_of(call: &Call) -> u64 {
     call.body()["key"].as_u64().unwrap_or_default()
 }
 
 /// Returns the value that a read found. Some servers say `null` for a key without a value.
-fn value_of(read: &Call) -> Option<&Json> {
+pub(super) fn value_of(read: &Call) -> Option<&Json> {
     read.answer().map(|answer| &answer["value"]).filter(|value| !value.is_null())
 }
 
@@ -207,16 +207,20 @@ fn wrong_values(corrupt: &[&ReadBackWrite<'_>]) -> Option<Problem> {
 
 /// Returns why the verdict is undecided, if there are such keys.
 fn unread_keys(keys: &[u64], operations: &[Call]) -> Option<String> {
-    let first = *keys.first()?;
-    let reason = match operations.iter().rfind(|call| call.kind() == "read" && key_of(call) == first) {
-        None if operations.iter().any(|call| call.is_last) => format!("servers stopped responding before key {first}"),
+    let reason = why_unread(*keys.first()?, operations);
+    Some(format!("{} could not be read back, and may be lost: {reason}", counted(keys.len() as u64, "write")))
+}
+
+/// Returns why no final read of a key is conclusive.
+pub(super) fn why_unread(key: u64, operations: &[Call]) -> String {
+    match operations.iter().rfind(|call| call.is_last && key_of(call) == key) {
+        None if operations.iter().any(|call| call.is_last) => format!("servers stopped responding before key {key}"),
         None => "no server was running at the end; restart the servers before the workload is checked".to_owned(),
         Some(read @ Call { outcome: CallOutcome::Refused(code), .. }) => {
-            format!("{} rejected the last read of key {first} with error {} ({})", read.asked(), code.0, code.name())
+            format!("{} rejected the last read of key {key} with error {} ({})", read.asked(), code.0, code.name())
         }
-        Some(read) => format!("the last read of key {first}, at {}, failed or timed out", read.asked()),
-    };
-    Some(format!("{} could not be read back, and may be lost: {reason}", counted(keys.len() as u64, "write")))
+        Some(read) => format!("the last read of key {key}, at {}, failed or timed out", read.asked()),
+    }
 }
 
 /// Returns `s1, s3`.

@@ -1,5 +1,5 @@
-//! The workloads of Maelstrom, and `durable`: they make the requests of clients, and check the answers of servers. Also
-//! the services that servers may use.
+//! The workloads of Maelstrom, `durable` and `register`: they make the requests of clients, and check the answers of
+//! servers. Also the services that servers may use.
 //!
 //! A [`Workload`] makes requests and checks the [`Call`]s that result. To add one: a file with its type, and a row in
 //! [`WORKLOADS`]. `WorkloadRun` in `experiment/state/workload.rs` sends the requests, while the script may inject faults.
@@ -13,6 +13,7 @@ mod elements;
 mod isolation;
 mod kafka;
 mod key_pool;
+mod lin_kv;
 mod register;
 mod saved;
 mod services;
@@ -102,11 +103,12 @@ pub static WORKLOADS: &[WorkloadKind] = &[
     elements::G_SET,
     counter::G_COUNTER,
     counter::PN_COUNTER,
-    register::LIN_KV,
+    lin_kv::LIN_KV,
     transactions::LIST_APPEND,
     transactions::RW_REGISTER,
     kafka::KAFKA,
     durable::DURABLE,
+    register::REGISTER,
 ];
 
 /// Makes the requests of clients, and checks the answers.
@@ -139,6 +141,11 @@ pub trait Workload {
     /// [`last`](Self::last), they are shared among the clients of a server.
     fn reads_back(&self, _operations: &[Call]) -> Vec<Json> {
         Vec::new()
+    }
+
+    /// Returns whether those reads are retried for long even if another server has answered them.
+    fn waits_for_every_server(&self) -> bool {
+        true
     }
 
     /// Returns whether the workload is about what servers hold in the end. Otherwise the final requests are no part of

@@ -1,128 +1,214 @@
-//! `lin-kv`: every key is a linearizable register.
+//! `register`: every key is a linearizable register, and the requests are chosen so that no wrong write stays hidden.
+//!
+//! Each value is written once, so a read shows which write it found. A key is retired after a few writes and then
+//! hardly written again, so a lost write stays lost until a read finds that. Few writes also keep the check quick.
+//!
+//! Deliberately missing: a checker of its own. The request types and their meaning are those of `lin-kv`.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Rng;
-use splitbrain_core::trace::Problem;
+use splitbrain_core::base::{Rng, counted};
 
-use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
-use crate::history::{Call, CallOutcome};
+use crate::history::Call;
+use crate::workload::durable::{is_conclusive, key_of, value_of, why_unread};
+use crate::workload::lin_kv::{check_keys, other_requests};
 use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
 
-pub(super) const LIN_KV: WorkloadKind = WorkloadKind {
-    name: "lin-kv",
-    summary: "reads, writes and compare-and-set operations on keys must be linearizable",
-    make: |options| {
-        let WorkloadOptions { first_number: first_key, has_cas, .. } = *options;
-        Box::new(Registers { first_key, has_cas, asked: 0, others: OtherRequests::default() })
-    },
+pub(super) const REGISTER: WorkloadKind = WorkloadKind {
+    name: "register",
+    summary: "like lin-kv, with unique values, few writes per key and reads of older keys",
+    make: |options| Box::new(UniqueRegisters::new(options)),
 };
 
-/// How many requests go to one key before the next key is used. Checking a key takes long if it has many operations.
-const REQUESTS_FOR_A_KEY: u64 = 60;
-/// How many bytes the search for an order may remember for each key.
-const SEARCH_BYTES: usize = 64 * 1024 * 1024;
-/// Values are below this number, so that different requests often write the same value.
-const VALUES: u64 = 5;
+/// How many keys get most requests at a time.
+const HOT_KEYS: usize = 3;
+/// The most acknowledged writes after which a key is retired.
+const MAX_QUOTA: u64 = 8;
+/// How many writes may be sent for each one of the quota. So an outage retires the keys that were hot before it.
+const ATTEMPTS_PER_WRITE: u64 = 3;
+/// The most writes that are sent for a key. Each one with an unknown outcome may double the work of the check.
+const MAX_ATTEMPTS: u64 = 16;
+/// How many of the last retired keys are preferred among the older keys.
+const RECENT_KEYS: usize = 6;
+/// Values are above this number, so that neither a key nor a part of a value passes for a value.
+const VALUE_OFFSET: u64 = 1_000_000;
+/// How many of the last results before an impossible one are shown, besides the writes.
+const SHOWN_RESULTS: usize = 4;
 
-struct Registers {
+struct UniqueRegisters {
     first_key: u64,
     has_cas: bool,
-    asked: u64,
-    /// The requests of other clients for these keys.
+    servers: usize,
+    last_value: u64,
+    /// All keys so far, from `first_key` on. `hot` and `retired` have indices into them.
+    keys: Vec<KeyUse>,
+    hot: Vec<usize>,
+    /// The retired keys that are known to have had a value, oldest first.
+    retired: Vec<usize>,
     others: OtherRequests,
 }
 
-impl Workload for Registers {
-    fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
-        let key = self.first_key + self.asked / REQUESTS_FOR_A_KEY;
-        self.asked += 1;
-        match rng.below(if self.has_cas { 4 } else { 3 }) {
-            0 | 1 => json!({"type": "read", "key": key}),
-            2 => json!({"type": "write", "key": key, "value": rng.below(VALUES)}),
-            _ => json!({"type": "cas", "key": key, "from": rng.below(VALUES), "to": rng.below(VALUES)}),
+/// What clients have done with a key. A compare-and-set counts as a write.
+#[derive(Default)]
+struct KeyUse {
+    /// After how many acknowledged writes the key is retired.
+    quota: u64,
+    attempts: u64,
+    acknowledged: u64,
+    last_sent: u64,
+    /// The last value that was acknowledged or read.
+    last_seen: Option<u64>,
+}
+
+impl KeyUse {
+    fn is_spent(&self) -> bool {
+        self.acknowledged >= self.quota || self.attempts >= MAX_ATTEMPTS.min(self.quota * ATTEMPTS_PER_WRITE)
+    }
+}
+
+impl UniqueRegisters {
+    fn new(options: &WorkloadOptions) -> Self {
+        Self {
+            first_key: options.first_number,
+            has_cas: options.has_cas,
+            servers: options.servers.len().max(1),
+            last_value: options.first_number + VALUE_OFFSET,
+            keys: Vec::new(),
+            hot: Vec::new(),
+            retired: Vec::new(),
+            others: OtherRequests::default(),
         }
     }
 
-    fn last(&mut self, _client: usize, round: u32) -> Option<Json> {
-        let keys = self.asked.div_ceil(REQUESTS_FOR_A_KEY).max(1);
-        (u64::from(round) < keys).then(|| json!({"type": "read", "key": self.first_key + u64::from(round)}))
+    fn replace_spent_keys(&mut self, rng: &mut Rng) {
+        for index in self.hot.extract_if(.., |index| self.keys[*index].is_spent()) {
+            if self.keys[index].last_seen.is_some() {
+                self.retired.push(index);
+            }
+        }
+        while self.hot.len() < HOT_KEYS {
+            self.hot.push(self.keys.len());
+            self.keys.push(KeyUse { quota: 1 + rng.below(MAX_QUOTA), ..KeyUse::default() });
+        }
+    }
+
+    /// Draws a recently retired key, or sometimes any key.
+    fn older_key(&self, rng: &mut Rng) -> usize {
+        let recent = &self.retired[self.retired.len().saturating_sub(RECENT_KEYS)..];
+        if recent.is_empty() || rng.one_in(3) { rng.index(self.keys.len()) } else { rng.one_of(recent) }
+    }
+
+    fn read(&self, index: usize) -> Json {
+        json!({"type": "read", "key": self.first_key + index as u64})
+    }
+
+    fn write(&mut self, index: usize, rng: &mut Rng) -> Json {
+        self.last_value += 1;
+        let (key, value, usage) = (self.first_key + index as u64, self.last_value, &mut self.keys[index]);
+        usage.attempts += 1;
+        let previous = std::mem::replace(&mut usage.last_sent, value);
+        match usage.last_seen {
+            Some(seen) if self.has_cas && rng.one_in(2) => {
+                let from = if rng.one_in(4) { previous } else { seen };
+                json!({"type": "cas", "key": key, "from": from, "to": value})
+            }
+            _ => json!({"type": "write", "key": key, "value": value}),
+        }
+    }
+}
+
+impl Workload for UniqueRegisters {
+    fn next(&mut self, client: usize, rng: &mut Rng) -> Json {
+        self.replace_spent_keys(rng);
+        // A deposed leader blocks every client that writes, but may still answer reads. So the second of every three
+        // clients of a server only reads.
+        let only_reads = client / self.servers % 3 == 1;
+        let is_read = only_reads || rng.below(5) < 2;
+        let is_older = rng.one_in(if is_read { 2 } else { 16 });
+        let index = if is_older { self.older_key(rng) } else { rng.one_of(&self.hot) };
+        if is_read || self.keys[index].attempts >= MAX_ATTEMPTS { self.read(index) } else { self.write(index, rng) }
+    }
+
+    fn note_answer(&mut self, _client: usize, request: &Json, answer: &Json) {
+        let Some(key) = request["key"].as_u64() else { return };
+        let index = (key - self.first_key) as usize;
+        let written = written_by(request);
+        let Some(value) = written.unwrap_or(&answer["value"]).as_u64() else { return };
+        let Some(usage) = self.keys.get_mut(index) else { return };
+        usage.acknowledged += u64::from(written.is_some());
+        if usage.last_seen.replace(value).is_none() && !self.hot.contains(&index) {
+            self.retired.push(index);
+        }
+    }
+
+    fn last(&mut self, _client: usize, _round: u32) -> Option<Json> {
+        None
+    }
+
+    fn reads_back(&self, _operations: &[Call]) -> Vec<Json> {
+        // A faulty server may have executed a write that it rejected. The first key is read in any case, to find a
+        // server that no longer responds.
+        let written = (1..self.keys.len()).filter(|index| self.keys[*index].attempts > 0);
+        std::iter::once(0).chain(written).map(|index| self.read(index)).collect()
+    }
+
+    fn waits_for_every_server(&self) -> bool {
+        false
     }
 
     fn note_others(&mut self, others: &[Call]) {
-        let is_alike = |call: &Call| call.kind() == "cas" || call.kind() == "write" && !call.body()["value"].is_null();
-        self.others = OtherRequests::of(others, self.first_key, is_alike);
+        self.others = other_requests(others, self.first_key);
     }
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {
-        let mut report = WorkloadReport::default();
-        let mut keys: BTreeMap<u64, Vec<&Call>> = BTreeMap::new();
-        for operation in self.others.alike.iter().chain(operations) {
-            keys.entry(operation.body()["key"].as_u64().unwrap_or_default()).or_default().push(operation);
-        }
-        for (key, operations) in keys {
-            let mut registers: Vec<_> =
-                operations.iter().filter_map(|call| Some(call.on_key()?.into_owned())).collect();
-            registers.sort_by_key(|call| call.begun);
-            // Without a limit of time the verdict does not depend on the speed of the machine.
-            let budget = Budget { bytes: SEARCH_BYTES, is_over: &|| false };
-            match explanation(&registers, ModelName::Register, &budget) {
-                Explanation::Order => {}
-                Explanation::NoneFor(_) | Explanation::NoneAtAll if self.others.keys.contains(&key) => {
-                    report.unknown.push(format!("key {key} cannot be checked: clients outside the workload used it"));
-                }
-                Explanation::TooLarge => {
-                    report.unknown.push(format!("key {key}: too many concurrent operations to check linearizability"));
-                }
-                Explanation::NoneAtAll => {
-                    let text = format!("key {key} is not linearizable: no order of operations explains all results");
-                    report.problems.push(Problem::from(text).identified_as(format!("key {key} is not linearizable")));
-                }
-                Explanation::NoneFor(index) => {
-                    let broken = operations.iter().find(|call| call.begun == registers[index].begun);
-                    let (text, summary) = explain(key, &operations, broken.expect("one of these was checked"));
-                    // The exhibit takes further searches, and only those of the first problems are kept.
-                    let is_kept = report.problems.len() < Problem::MAX_SHOWN;
-                    let problem =
-                        if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
-                    report.problems.push(
-                        Problem { text, summary, ..problem }.identified_as(format!("key {key} is not linearizable")),
-                    );
-                }
-            }
-        }
+        let mut report = check_keys(operations, &self.others, evidence);
+        report.unknown.extend(unread_keys(operations));
         report
     }
 }
 
-/// How many operations an explanation shows.
-const SHOWN: usize = 8;
-
-/// Describes the operation whose answer nothing explains, with the last operations that began before it. Also returns
-/// the [summary](Problem::summary).
-fn explain(key: u64, operations: &[&Call], broken: &Call) -> (String, Option<String>) {
-    let line = |call: &Call| {
-        let until = call.decided().map_or_else(|| "?".to_owned(), |ended| format!("{} s", ended.at));
-        let request = call.body();
-        let asked = match call.kind() {
-            "read" => "read".to_owned(),
-            "write" => format!("write {}", request["value"]),
-            _ => format!("cas {} {}", request["from"], request["to"]),
-        };
-        let answer = match (&call.outcome, call.answer()) {
-            (CallOutcome::Answered(_), Some(answer)) if call.kind() == "read" => answer["value"].to_string(),
-            (CallOutcome::Answered(_), _) => "ok".to_owned(),
-            (CallOutcome::Refused(code), _) => format!("error {} ({})", code.0, code.name()),
-            (CallOutcome::Unknown, _) => "unknown".to_owned(),
-        };
-        format!("\n  {} s to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked())
-    };
-    // A refusal that says nothing about the key explains nothing.
-    let tells = |call: &Call| call.shows_state() || call.outcome == CallOutcome::Unknown;
-    let before: Vec<_> = operations.iter().filter(|one| one.begun <= broken.begun && tells(one)).copied().collect();
-    let shown: String = before[before.len().saturating_sub(SHOWN)..].iter().map(|call| line(call)).collect();
-    let claim = format!("key {key} is not linearizable: no order of operations explains the last result");
-    let last = before.last().map(|call| line(call).split_whitespace().collect::<Vec<_>>().join(" "));
-    (format!("{claim} below{shown}"), last.map(|last| format!("{claim}, {last}")))
+fn written_by(request: &Json) -> Option<&Json> {
+    request.get("value").or(request.get("to"))
 }
+
+/// Returns the value that a call has found in its key.
+fn found_by(call: &Call) -> Option<&Json> {
+    call.succeeded()?;
+    call.body().get("from").or(value_of(call))
+}
+
+/// Picks the last results before an impossible one, and however old they are, the writes that were acknowledged or
+/// whose values were found.
+fn evidence<'c>(operations: &[&'c Call], broken: &'c Call) -> Vec<&'c Call> {
+    let mut shown = operations.to_vec();
+    shown.retain(|call| call.begun != broken.begun && Some(call.begun) < broken.ended);
+    let results = shown.iter().copied().filter(|call| call.shows_state());
+    let recent: Vec<_> = results.clone().rev().take(SHOWN_RESULTS).map(|call| call.begun).collect();
+    let found: Vec<_> = results.chain([broken]).filter_map(found_by).collect();
+    // A failed compare-and-set does not say what it found, so any write may be the cause.
+    let is_cause = |value: &Json| broken.is_mismatch() || found.contains(&value);
+    shown.retain(|call| {
+        recent.contains(&call.begun)
+            || written_by(call.body()).is_some_and(|value| call.succeeded().is_some() || is_cause(value))
+    });
+    shown.push(broken);
+    shown
+}
+
+/// Returns why the verdict is undecided, if a key has had a value and no final read shows what became of it.
+fn unread_keys(operations: &[Call]) -> Option<String> {
+    let mut unread = BTreeSet::new();
+    for call in operations {
+        if call.is_last && is_conclusive(call) {
+            unread.remove(&key_of(call));
+        } else if call.succeeded().is_some() && (call.kind() != "read" || value_of(call).is_some()) {
+            unread.insert(key_of(call));
+        }
+    }
+    let reason = why_unread(*unread.first()?, operations);
+    Some(format!("{} could not be read back, so writes may be lost: {reason}", counted(unread.len() as u64, "key")))
+}
+
+#[cfg(test)]
+mod tests;

@@ -45,7 +45,7 @@ impl Service {
         // The weaker stores count too: in a short run their responses are often linearizable.
         matches!(
             (service.service(), workload),
-            (Some("lin-kv" | "seq-kv" | "lww-kv"), "lin-kv" | "durable") | (Some("lin-tso"), "unique-ids")
+            (Some("lin-kv" | "seq-kv" | "lww-kv"), "lin-kv" | "durable" | "register") | (Some("lin-tso"), "unique-ids")
         )
     }
 

@@ -168,7 +168,7 @@ impl ProgramSchedule {
         let workload = plan.generated_workload().cloned();
         // An impossible order of responses takes many requests at once. Elsewhere a high rate only makes runs slow.
         let rate = rng.one_of(match workload.as_ref().map(|workload| &*workload.name) {
-            Some(name) if name == "lin-kv" || name.starts_with("txn-") => &[20, 50],
+            Some(name) if name == "lin-kv" || name == "register" || name.starts_with("txn-") => &[20, 50],
             // Only the writes just before a fault are at risk, but each write costs a read from every server.
             Some("durable") => &[10, 20],
             _ => &[2, 10],

@@ -235,7 +235,7 @@ impl Command for RunProgram {
                       `master help manual consoles`.\n\n\
                       The `adapter` option connects any workload to the servers: it names a program that reads \
                       requests as JSON lines and performs them with the system's own driver; see \
-                      `master help manual adapters`. For `workload lin-kv`, `workload durable` and `call` there are two more ways. You can \
+                      `master help manual adapters`. For `call` and the workloads lin-kv, register and durable there are two more ways. You can \
                       supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
                       option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
                       option selects built-in code that speaks the servers' own protocol. It accepts these values:",

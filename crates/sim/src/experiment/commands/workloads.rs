@@ -211,7 +211,7 @@ impl Command for BeginWorkload {
 
     fn facts(&self) -> CommandFacts<'_> {
         let client_adapters = self.at == Some(AdapterPlace::Clients);
-        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !client_adapters;
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable" | "register") && !client_adapters;
         let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
         CommandFacts {
             workload_time: Some(self.time.unwrap_or(TIME)),
@@ -607,6 +607,7 @@ fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     servers.dedup();
     servers.retain(|server| experiment.cluster.is_running(*server));
     let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
+    plan.waits_for_every_server = run.workload.waits_for_every_server();
     // For each client, its read and the index of that read among the operations.
     let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; add_readers(experiment, &servers)];
     loop {

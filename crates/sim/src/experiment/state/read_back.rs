@@ -16,12 +16,16 @@ const FIRST_PAUSE: Span = Span::seconds(1);
 /// How long all reads from a server may fail before it is asked no more. Otherwise each key would cost a timeout. The
 /// pauses of all retries fit into this time.
 const PATIENCE: Span = Span::seconds(40);
+/// After how many failures in a row the other servers are asked first, unless the plan waits for every server.
+const FAILURES_IN_A_ROW: u32 = 4;
 
 /// The reads that remain to be made.
 pub struct ReadBack {
     servers: BTreeMap<NodeName, ServerReads>,
     /// For each key, whether any server has answered for it.
     is_read: Vec<bool>,
+    /// If not, a read that another server has answered is retried only once.
+    pub waits_for_every_server: bool,
 }
 
 /// One attempt to read a key from a server.
@@ -39,6 +43,8 @@ struct ServerReads {
     last_success: Time,
     /// The highest retry that has failed since then; 0 if none has.
     failed_retry: u32,
+    /// How many reads have failed since then.
+    failures: u32,
 }
 
 impl ReadBack {
@@ -48,8 +54,13 @@ impl ReadBack {
             queue: (0..keys).map(|key| PlannedRead { due: now, key, retry: 0 }).collect(),
             last_success: now,
             failed_retry: 0,
+            failures: 0,
         };
-        Self { servers: servers.iter().map(|server| (*server, reads())).collect(), is_read: vec![false; keys] }
+        Self {
+            servers: servers.iter().map(|server| (*server, reads())).collect(),
+            is_read: vec![false; keys],
+            waits_for_every_server: true,
+        }
     }
 
     /// Takes the next read from this server, if one is due.
@@ -59,10 +70,13 @@ impl ReadBack {
             reads.queue.remove(&read);
             // A replica may reject every read. If other servers have answered for its keys, one failure is enough to
             // postpone them all.
-            if !(self.is_read[read.key] && (1..=reads.failed_retry).contains(&read.retry)) {
+            let is_probed = self.is_read[read.key] && (1..=reads.failed_retry).contains(&read.retry);
+            let is_left_to_others =
+                !self.waits_for_every_server && read.retry == 0 && reads.failures >= FAILURES_IN_A_ROW;
+            if !is_probed && !is_left_to_others {
                 return Some(read);
             }
-            reads.postpone(read, now);
+            reads.postpone(read, now, self.waits_for_every_server || !self.is_read[read.key]);
         }
         None
     }
@@ -76,7 +90,7 @@ impl ReadBack {
     pub fn note_success(&mut self, server: NodeName, read: PlannedRead, now: Time) {
         self.is_read[read.key] = true;
         if let Some(reads) = self.servers.get_mut(&server) {
-            (reads.last_success, reads.failed_retry) = (now, 0);
+            (reads.last_success, reads.failed_retry, reads.failures) = (now, 0, 0);
         }
     }
 
@@ -87,14 +101,16 @@ impl ReadBack {
             self.servers.remove(&server);
         } else {
             reads.failed_retry = reads.failed_retry.max(read.retry);
-            reads.postpone(read, now);
+            reads.failures += 1;
+            reads.postpone(read, now, self.waits_for_every_server || !self.is_read[read.key]);
         }
     }
 }
 
 impl ServerReads {
-    fn postpone(&mut self, read: PlannedRead, now: Time) {
-        if read.retry < RETRIES {
+    fn postpone(&mut self, read: PlannedRead, now: Time, is_needed: bool) {
+        let retries = if is_needed { RETRIES } else { 1 };
+        if read.retry < retries {
             let due = now + FIRST_PAUSE.times(1 << read.retry);
             self.queue.insert(PlannedRead { due, key: read.key, retry: read.retry + 1 });
         }
@@ -110,8 +126,17 @@ mod tests {
     /// Reads from two servers, of which `succeeds` says how they respond after `latency`. Returns for each server how
     /// many reads it got, and how many succeeded.
     fn read_all(latency: Span, succeeds: impl Fn(usize, usize, Span) -> bool) -> [(usize, usize); 2] {
+        read_with(true, latency, succeeds)
+    }
+
+    fn read_with(
+        waits_for_every_server: bool,
+        latency: Span,
+        succeeds: impl Fn(usize, usize, Span) -> bool,
+    ) -> [(usize, usize); 2] {
         let servers = [1, 2].map(NodeName::server);
         let (mut plan, mut counts) = (ReadBack::new(&servers, KEYS, Time(0)), [(0, 0); 2]);
+        plan.waits_for_every_server = waits_for_every_server;
         let mut now = Time(0);
         while let Some(due) = servers.iter().filter_map(|server| plan.next_due(*server)).min() {
             now = now.max(due);
@@ -145,6 +170,13 @@ mod tests {
         let late = Span::seconds(30);
         assert_eq!(read_all(Span(0), |server, _, at| server == 0 || at > late).map(|count| count.1), [KEYS; 2]);
         assert_eq!(read_all(Span(0), |_, _, at| at > late).map(|count| count.1), [KEYS; 2]);
+    }
+
+    #[test]
+    fn a_plan_that_does_not_wait_for_every_server_retries_only_for_unread_keys() {
+        assert_eq!(read_with(false, Span(0), |_, _, _| true), [(KEYS, KEYS); 2]);
+        assert_eq!(read_with(false, Span(0), |server, _, _| server == 0), [(KEYS, KEYS), (5, 0)]);
+        assert_eq!(read_with(false, Span(0), |server, _, at| server == 0 && at > Span::seconds(30))[0].1, KEYS);
     }
 
     #[test]
