@@ -12,6 +12,11 @@ const LAST_OUTPUT_CHARACTERS: usize = 200;
 /// Prefixes of log lines that state why a program ended, in several languages.
 const ERROR_PREFIXES: [&str; 5] = ["panic: ", "fatal error: ", "error: ", "Error: ", "Exception in thread "];
 
+/// Words that mark a log line as the reason for an exit, in upper or lower case.
+const FATAL_WORDS: [&str; 4] = ["fatal", "panic", "critical", "assertion"];
+/// Among how many last lines any other error counts. Servers survive many errors while there are faults.
+const RECENT_LINES: usize = 3;
+
 /// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
 /// place, also if other lines follow it: most runtimes end with a stack frame or their version.
 #[must_use]
@@ -23,7 +28,33 @@ pub fn last_output(output: &str) -> String {
         Some(exception) => format!(" after {exception}; last output: {last}"),
         None => format!("; last output: {last}"),
     };
-    // The line must not move the cursor of a terminal.
+    printable(&text)
+}
+
+/// Returns the line at the end of a log that most probably says why the program has failed: an exception or a fatal
+/// error, else a recent error, else the last line.
+#[must_use]
+pub fn error_line(log: &[&str]) -> Option<String> {
+    let last = log.iter().rposition(|line| !line.trim().is_empty())?;
+    let fatal = log.iter().rposition(|line| has_word(line, &FATAL_WORDS));
+    let text = match last_error(log) {
+        Some(lines) if fatal.is_none_or(|fatal| fatal < lines.end) => log[lines].join(" "),
+        _ => {
+            let error = (0..=last).rev().take(RECENT_LINES).find(|index| has_word(log[*index], &["error"]));
+            log[fatal.or(error).unwrap_or(last)].to_owned()
+        }
+    };
+    Some(printable(&beginning(text.trim(), LAST_OUTPUT_CHARACTERS)))
+}
+
+/// Returns whether a line has one of these words. Those in paths and calls, as in stack frames, do not count.
+fn has_word(line: &str, words: &[&str]) -> bool {
+    let mut parts = line.split(|c: char| !c.is_alphanumeric() && !"/._(".contains(c));
+    !line.starts_with([' ', '\t']) && parts.any(|part| words.iter().any(|word| part.eq_ignore_ascii_case(word)))
+}
+
+/// Escapes what would move the cursor of a terminal.
+fn printable(text: &str) -> String {
     text.chars().map(|c| if is_printable(c) { c.to_string() } else { c.escape_default().collect() }).collect()
 }
 
@@ -46,4 +77,24 @@ fn names_error(line: &str) -> bool {
         && (ERROR_PREFIXES.iter().any(|prefix| line.starts_with(prefix))
             || line.contains(" panicked at ")
             || line.split(' ').any(is_name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_line_is_the_most_severe_or_else_the_last() {
+        let cases: [(&[&str], Option<&str>); 6] = [
+            (&[""], None),
+            (&["peer error", "a", "b", "bad checksum", ""], Some("bad checksum")),
+            (&["[ERROR] no snapshot", "bye"], Some("[ERROR] no snapshot")),
+            (&["OSError: reset", "12:00 PANIC: bad record", "an error", "bye"], Some("12:00 PANIC: bad record")),
+            (&["panic: gap", "panic({0x1})", "\truntime/panic.go:7"], Some("panic: gap")),
+            (&["thread 'main' panicked at a.rs:1:", "gap", "note"], Some("thread 'main' panicked at a.rs:1: gap")),
+        ];
+        for (log, expected) in cases {
+            assert_eq!(error_line(log).as_deref(), expected);
+        }
+    }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use splitbrain_core::base::{Time, Verdict};
 use splitbrain_sim::experiment::{ProgramFailure, ScriptOutcome};
 
-use crate::run::headline::HeadlineRecorder;
+use crate::run::headline::{HeadlineRecorder, headline_of_death};
 
 // These kinds are frozen: users keep them in file names and JSON reports.
 
@@ -75,7 +75,13 @@ impl RunFailure {
                 let headline = recorder.and_then(|recorder| recorder.headline(finding)).map(|line| line + "\n");
                 Some(Self::new(cause, &finding.identifier, format!("{}{finding}", headline.unwrap_or_default())))
             }
-            Verdict::NodeFault => stopped(FailureCause::NodeFault, KIND_NODE_FAULT),
+            Verdict::NodeFault => {
+                let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
+                if let Some(headline) = headline_of_death(outcome) {
+                    failure.text = format!("{headline}\n{}", failure.text);
+                }
+                Some(failure)
+            }
             // `stopped` is empty if no limit was reached, but a check could not decide. The gaps say why.
             Verdict::Undecided => stopped(FailureCause::Limit, KIND_LIMIT_REACHED),
             Verdict::Mistake => stopped(FailureCause::InvalidScript, outcome.verdict.name()),

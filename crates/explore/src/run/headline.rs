@@ -1,5 +1,6 @@
 //! Says in one line what a user would see of a failure: an impossible answer with the write that contradicts it, a
-//! write that can be lost, a request without an answer. The line ends with who leads.
+//! write that can be lost, a request without an answer. The line ends with who leads. For a program that has exited or
+//! is not ready, it quotes the error in the log.
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
@@ -8,9 +9,10 @@ use std::rc::Rc;
 use splitbrain_checker::consistency::{Budget, Explanation, ModelName, explanation};
 use splitbrain_checker::history::{Call, CallLog, CallOutcome, History, Request};
 use splitbrain_core::base::{NodeName, SystemError, Time};
-use splitbrain_core::store::Operation;
+use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Event, EventHeader, FailureKind, Interest, Measure, Observer, ScriptEvent};
-use splitbrain_sim::experiment::ScriptFinding;
+use splitbrain_logs::error_line;
+use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
 /// How many bytes the search for the impossible answer may remember.
 const SEARCH_BYTES: usize = 64 * 1024 * 1024;
@@ -63,10 +65,13 @@ impl HeadlineRecorder {
         use FailureKind::{
             Divergence, DuplicateRequest, FailedProbe, ReorderedWrite, StaleRead, UnreadableLog, Violation,
         };
+        if finding.program.is_some() {
+            return with_logged_error(&finding.text, &finding.evidence);
+        }
         let mut at = Time(u64::MAX);
         let seen = match (finding.check.as_str(), &finding.kind) {
-            ("linearizable" | "lin-kv", _) => {
-                let (answered, text) = self.impossible_answer()?;
+            ("linearizable" | "lin-kv" | "register", _) => {
+                let (answered, text) = self.impossible_answer(finding.kind == FailureKind::InvalidWorkload)?;
                 at = answered;
                 text
             }
@@ -106,8 +111,9 @@ impl HeadlineRecorder {
         }
     }
 
-    /// Returns the time of the first answer that nothing explains, and that answer in words.
-    fn impossible_answer(&self) -> Option<(Time, String)> {
+    /// Returns the time of the first answer that nothing explains, and that answer in words, optionally with the
+    /// [`origin`] of its value.
+    fn impossible_answer(&self, names_origin: bool) -> Option<(Time, String)> {
         let log = self.log.borrow();
         let on_key = |call: &Call| Some((call.on_key()?.into_owned(), in_words(call)?));
         let mut all: Vec<_> = log.calls.iter().filter_map(on_key).collect();
@@ -120,10 +126,34 @@ impl HeadlineRecorder {
             let Explanation::NoneFor(broken) = explanation(&calls, ModelName::Register, &budget) else { return None };
             let (call, words) = &of_key[broken];
             let at = call.ended?.at;
-            Some((at, format!("{words} {} at {at}{}", answer_in_words(call), contradiction(of_key, call))))
+            let mut text = format!("{words} {} at {at}{}", answer_in_words(call), contradiction(of_key, call));
+            if names_origin
+                && let Some(origin) = origin(of_key, call)
+                && !text.contains(&origin)
+            {
+                text = format!("{text}; {origin}");
+            }
+            Some((at, text))
         };
         all.chunk_by(|(one, _), (other, _)| one.operation().key() == other.operation().key()).filter_map(of_key).min()
     }
+}
+
+/// Returns the line for a run that the death of a node has stopped, if that node has logged anything.
+pub(super) fn headline_of_death(outcome: &ScriptOutcome) -> Option<String> {
+    if !outcome.stop_reason?.is_death() {
+        return None;
+    }
+    let log: Vec<_> = outcome.stop_log.iter().map(String::as_str).collect();
+    Some(format!("{}; it logged: {}", outcome.stopped.as_ref()?.lines().next()?, error_line(&log)?))
+}
+
+/// Returns the text of a finding with the error in the log that its evidence quotes.
+fn with_logged_error(text: &str, evidence: &[String]) -> Option<String> {
+    let log: Vec<_> = evidence.iter().filter_map(|line| line.strip_prefix("| ")).collect();
+    // Advice follows in the finding itself.
+    let failure = text.split(';').next()?;
+    Some(format!("{failure}; it logged: {}", error_line(&log)?))
 }
 
 /// Returns a call as its evidence names it: `` `get c2 x` `` or `` `write 1 2` of c3 at n0 ``.
@@ -148,11 +178,7 @@ fn answer_in_words(call: &Call) -> String {
 /// Returns the earlier answer that makes the answer to `broken` impossible, as the end of a sentence.
 fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
     let others = || of_key.iter().filter(|(call, _)| call.begun != broken.begun && Some(call.begun) < broken.ended);
-    // The value that the answer shows the key to have held.
-    let shown = match broken.operation() {
-        Operation::Cas { from, .. } if broken.succeeded().is_some() => Some(from),
-        Operation::Get { .. } | Operation::Put { .. } | Operation::Cas { .. } => broken.found(),
-    };
+    let shown = shown_value(broken);
     let writers = others().filter(|(call, _)| shown.is_some() && call.written() == shown);
     // A refusal for the value of the key is no surprise. Any other promises that the write never takes effect.
     let (refused, possible): (Vec<_>, Vec<_>) =
@@ -175,5 +201,73 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
         Some((call, words)) if call.written().is_some() => format!(", although {words} had already been acknowledged"),
         Some((call, words)) => format!(", after {words} {}", answer_in_words(call)),
         None => refusal.unwrap_or_else(|| ", which contradicts the other responses".to_owned()),
+    }
+}
+
+/// Returns the value that the answer to a call shows its key to have held.
+fn shown_value(call: &Call) -> Option<&Value> {
+    match call.operation() {
+        Operation::Cas { from, .. } if call.succeeded().is_some() => Some(from),
+        Operation::Get { .. } | Operation::Put { .. } | Operation::Cas { .. } => call.found(),
+    }
+}
+
+/// Describes the rejected or unknown write of the value that `broken` has found, or else of the value that the last
+/// successful call before it has found.
+fn origin(of_key: &[(Call, String)], broken: &Call) -> Option<String> {
+    let latest_first = || of_key.iter().rev().filter(|(call, _)| Some(call.begun) < broken.ended);
+    let previous = latest_first().find(|(call, _)| call.succeeded().is_some_and(|ended| ended < broken.begun));
+    let values = [shown_value(broken), previous.and_then(|(call, _)| call.found())];
+    for value in values.into_iter().flatten() {
+        let writers = latest_first().filter(|(call, _)| call.written() == Some(value) && !call.is_mismatch());
+        // Where values repeat, an acknowledged write is a likelier origin than anything before it.
+        let mut suspects = writers.take_while(|(call, _)| call.succeeded().is_none());
+        if let Some((_, words)) = suspects.clone().find(|(call, _)| call.outcome != CallOutcome::Unknown) {
+            return Some(format!("{words} was rejected"));
+        }
+        if let Some((_, words)) = suspects.next() {
+            return Some(format!("{words} had an unknown outcome"));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value as Json, json};
+    use splitbrain_checker::history::Moment;
+    use splitbrain_core::wording::log_in_words;
+
+    use super::*;
+
+    fn headline_of(calls: &[(Json, Option<Json>)]) -> String {
+        let recorder = HeadlineRecorder::attach(&mut Vec::new());
+        let moment = |number| Moment { number, at: Time(0) };
+        for (index, (request, answer)) in (1..).zip(calls.iter().cloned()) {
+            let begun = Call::of_message(NodeName::client(1), NodeName::server(1), request, moment(2 * index));
+            let call = Call { ended: Some(moment(2 * index + 1)), outcome: CallOutcome::of_message(answer), ..begun };
+            recorder.log.borrow_mut().calls.push(call);
+        }
+        recorder.impossible_answer(true).unwrap().1
+    }
+
+    #[test]
+    fn the_headline_names_the_unacknowledged_write_whose_value_was_read() {
+        let write = |value: u64, answer| (json!({"type": "write", "key": 0, "value": value}), answer);
+        let read = |value: u64| (json!({"type": "read", "key": 0}), Some(json!({"value": value})));
+        let (ok, rejected) = (|| Some(json!({})), || Some(json!({"type": "error", "code": 11})));
+        let text = headline_of(&[write(1, ok()), write(2, ok()), write(1, rejected()), read(1)]);
+        assert!(text.ends_with("been acknowledged; `write 1` of key 0 on s1 was rejected"), "{text}");
+        let text = headline_of(&[write(1, ok()), write(2, None), read(2), read(1)]);
+        assert!(text.ends_with("returned 2; `write 2` of key 0 on s1 had an unknown outcome"), "{text}");
+        assert_eq!(headline_of(&[write(1, rejected()), read(1)]).matches("was rejected").count(), 1);
+    }
+
+    #[test]
+    fn the_headline_of_an_exit_quotes_the_error() {
+        let log = log_in_words(&["FATAL: bad record".to_owned(), "bye".to_owned()]);
+        let evidence: Vec<_> = log.lines().map(|line| line.trim().to_owned()).collect();
+        let headline = with_logged_error("s1 exited unexpectedly: exit status 1", &evidence);
+        assert_eq!(headline.unwrap(), "s1 exited unexpectedly: exit status 1; it logged: FATAL: bad record");
     }
 }
