@@ -107,6 +107,10 @@ two_texts! {
                 "requests to TCP servers require virtual time, but this run uses real time; remove `outside` and \
                  `--time wall`"
             ),
+        NoRunningWorkload =>
+            frozen("no workload is running; put a `workload` line before this one"),
+        NotInWorkload(server: NodeName) =>
+            frozen("the workload sends no requests to {server}; name other servers"),
         NoWorkload =>
             frozen("no workload has run that could have a figure")
             message("there are no metrics because no workload has run"),

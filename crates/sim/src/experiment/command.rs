@@ -81,6 +81,8 @@ pub struct CommandFacts<'c> {
     pub joins: Option<NodeName>,
     /// The duration of the workload that it begins, which continues alongside the commands that follow.
     pub workload_time: Option<Span>,
+    /// Whether it waits for the end of the running workload, without beginning another.
+    pub ends_workload: bool,
     /// The time that it lets pass, if it does nothing else.
     pub waits_for: Option<Span>,
     /// The fault that it injects, if a search must know of it.

@@ -63,7 +63,7 @@ pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
     run_script_with_promises,
 };
-pub use state::{ProgramFailure, ScriptFinding, UnansweredOperations};
+pub use state::{EachServes, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

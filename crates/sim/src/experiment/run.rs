@@ -17,6 +17,7 @@ use crate::cluster::{Interruption, MessageStorm, Quoted, RunError, ServerProgram
 use crate::experiment::check::{check_arguments, check_command, needs_leader};
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::concurrency::{end_operations, run_block};
+use crate::experiment::commands::load::await_service;
 use crate::experiment::commands::networks::faults_in_words;
 use crate::experiment::commands::programs::detect_leader;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
@@ -28,7 +29,8 @@ use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
-    DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, Settings, UnansweredOperations, certificate_hint,
+    DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, ServiceGoal, Settings, UnansweredOperations,
+    WorkloadRun, certificate_hint,
 };
 use crate::experiment::summary::LinkFaults;
 use crate::experiment::transcript::Transcript;
@@ -641,6 +643,20 @@ impl Runner {
     #[must_use]
     pub fn has_server(&self, client: NodeName) -> bool {
         !self.experiment.servers_of(client).is_empty()
+    }
+
+    /// Returns the running workload.
+    #[must_use]
+    pub fn workload(&self) -> Option<&WorkloadRun> {
+        self.experiment.workloads.running.as_ref()
+    }
+
+    /// Does what `probe` does, but returns whether it has passed instead of failing the run.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn await_service(&mut self, goal: &ServiceGoal, limit: Span) -> Result<bool, RunError> {
+        Ok(self.workload().is_some() && await_service(&mut self.experiment, goal, limit)?.is_none())
     }
 
     /// Returns whether a workload runs whose answers can be checked before its end.

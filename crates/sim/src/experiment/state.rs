@@ -15,6 +15,7 @@ mod node_commands;
 mod operations;
 mod read_back;
 mod reports;
+mod service;
 mod settings;
 mod unanswered;
 mod workload;
@@ -29,6 +30,7 @@ pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, N
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ProgramFailure, ScriptFinding};
+pub use service::{EachServes, MissingService, ServiceGoal};
 pub use settings::{DEFAULT_SEED, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};

@@ -14,6 +14,7 @@ mod disks;
 mod expectations;
 pub(super) mod fault_periods;
 mod links;
+pub(super) mod load;
 mod messages;
 pub(super) mod networks;
 mod operations;

@@ -15,11 +15,27 @@ use crate::experiment::state::Experiment;
 const POLL_INTERVAL: Span = Span::milliseconds(1);
 
 arguments! {
-    /// `stop SERVERS [within TIME] [signal=SIGNAL]`
+    /// `stop SERVERS [within TIME] [signal=SIGNAL] [timeout=fail|kill]`
     pub struct Stop {
         servers: Programs,
         time: Option<Duration> => behind("within"),
         signal: Option<EndingSignal> => key_and_name("signal", "SIGNAL"),
+        timeout: Option<StopTimeout> => key_and_name("timeout", "ACTION"),
+    }
+}
+
+/// What happens to the run if a program has to be killed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StopTimeout {
+    Fail,
+    Kill,
+}
+
+impl Choices for StopTimeout {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("fail", Self::Fail), Choice::word("kill", Self::Kill)]
     }
 }
 
@@ -45,7 +61,8 @@ impl Command for Stop {
             summary: "Send SIGTERM to server processes, and wait for them to exit.",
             details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
                       program's whole process group. If a program has not exited after TIME (10s by default), it is \
-                      killed and the run fails. The run also fails if a process crashes meanwhile, for example with \
+                      killed and the run fails; with `timeout=kill` it is only killed, as by a service manager. \
+                      The run also fails if a process crashes meanwhile, for example with \
                       SIGSEGV or SIGABRT. `signal=KILL` kills the program immediately. The server's host stays \
                       up, so the host closes the program's open connections and refuses new ones. By contrast, \
                       `killServer` takes down the host, which then does not respond at all. Use `restart` to start the \
@@ -71,9 +88,10 @@ impl Command for Stop {
         let deadline = experiment.cluster.present() + limit;
         for server in await_ends(experiment, &stopping, deadline)? {
             experiment.cluster.signal_program(server, Signal::SIGKILL)?;
-            experiment.note_failure();
-            let signal = signal.as_str();
-            experiment.report_finding(&CommandFailure::StopTimedOut(server, limit, signal.to_string()))?;
+            if self.timeout != Some(StopTimeout::Kill) {
+                experiment.note_failure();
+                experiment.report_finding(&CommandFailure::StopTimedOut(server, limit, signal.as_str().to_owned()))?;
+            }
             let deadline = experiment.cluster.present() + limits::STOPPING;
             await_ends(experiment, &[server], deadline)?;
         }

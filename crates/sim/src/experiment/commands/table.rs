@@ -6,8 +6,8 @@ use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic}
 
 use super::{
     clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
-    fault_periods, links, messages, networks, operations, partitions, pauses, programs, resets, run, servers, services,
-    settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
+    fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets, run, servers,
+    services, settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -53,6 +53,8 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<operations::CompareAndSwap>(Topic::Clients),
         entry::<workloads::CallServer>(Topic::Clients),
         entry::<workloads::BeginWorkload>(Topic::Clients),
+        entry::<load::SetLoad>(Topic::Clients),
+        entry::<load::ProbeService>(Topic::Checks),
         entry::<workloads::Require>(Topic::Checks),
         entry::<verification::Verify>(Topic::Checks),
         entry::<concurrency::Async>(Topic::Clients),

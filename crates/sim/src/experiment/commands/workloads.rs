@@ -159,14 +159,11 @@ impl Command for BeginWorkload {
         }
         let clients = self.clients.map_or(servers.len(), |clients| usize::try_from(clients).unwrap_or(usize::MAX));
         let clients = clients.clamp(1, limits::CLUSTER_CLIENTS as usize);
-        let rate = self.rate.unwrap_or(RATE);
         let pace = Pace {
-            // The rate is in thousandths of a request per second, and the interval in microseconds. With a rate of 0
-            // there are only the final requests.
-            interval: 1_000_000_000_u64.checked_div(rate).map(|interval| Span(interval.max(1))),
+            rate: self.rate.unwrap_or(RATE),
             clients,
             time: self.time.unwrap_or(TIME),
-            timeout: Span::seconds(5).max(experiment.settings.largest_delay().times(10)),
+            timeout: Pace::timeout_for(experiment.settings.largest_delay()),
         };
         let options = WorkloadOptions {
             servers,
@@ -323,7 +320,11 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
 /// Ends the running workload, if there is one: waits until its time is over, makes the final requests, checks all
 /// answers, and prints the result.
 pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
-    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let Some(run) = &mut experiment.workloads.running else { return Ok(()) };
+    run.end_load(experiment.cluster.now());
+    // Servers that have just passed a probe have recovered, but may not have converged.
+    let has_recovered = run.served_at == Some(experiment.cluster.now()) && !run.workload.measures_the_end();
+    let recovery = if has_recovered { Span(0) } else { RECOVERY };
     let (until, command) = (run.until, run.command.clone());
     experiment.reports.has_judged_answers = true;
     // Until the end of this function, output and findings belong to the `workload` command.
@@ -333,7 +334,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let messages_before = experiment.cluster.endpoints.server_messages;
     for round in 0.. {
         let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
-        if !ask_last(experiment, round)? {
+        if !ask_last(experiment, round, recovery)? {
             break;
         }
         await_answers(experiment)?;
@@ -345,7 +346,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
             await_answers(experiment)?;
         }
     }
-    read_back(experiment)?;
+    read_back(experiment, recovery)?;
     let mut run = experiment.workloads.running.take().expect("nothing else ends it");
     let messages =
         if run.workload.measures_the_end() { experiment.cluster.endpoints.server_messages } else { messages_before };
@@ -571,7 +572,7 @@ fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
 }
 
 /// Lets each client make its final request of this round. Returns whether any client made one.
-fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
+fn ask_last(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
     let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
     let cluster = &experiment.cluster;
@@ -582,7 +583,7 @@ fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
         return Ok(false);
     }
     if round == 0 {
-        wait(experiment, RECOVERY)?;
+        wait(experiment, recovery)?;
     }
     let run = experiment.workloads.running.as_mut().expect("nothing has ended it");
     for (client, request) in requests {
@@ -592,13 +593,13 @@ fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
 }
 
 /// Makes the [reads](Workload::reads_back) that every running server of the workload must answer, as [`ReadBack`] plans them.
-fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
+fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads.running else { return Ok(()) };
     let requests = run.workload.reads_back(&run.operations);
     if requests.is_empty() {
         return Ok(());
     }
-    wait(experiment, RECOVERY)?;
+    wait(experiment, recovery)?;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
     let mut servers = addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty());
     // An adapter at a client node still reaches a server whose program has changed.
@@ -723,6 +724,10 @@ impl Command for Require {
             }
         };
         experiment.report_finding(&finding)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { ends_workload: true, ..CommandFacts::default() }
     }
 }
 

@@ -5,7 +5,7 @@
 //!
 //! Deliberately missing: the end of a workload, which takes time. It is in `commands/workloads.rs`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
@@ -41,9 +41,12 @@ pub struct Workloads {
 
 /// A running workload.
 pub struct WorkloadRun {
+    /// Its name and summary.
     pub kind: &'static WorkloadKind,
+    /// Its generator and checker.
     pub workload: Box<dyn Workload>,
     tag: WorkloadTag,
+    /// Its clients, which are spread over the servers in turn.
     pub clients: Vec<WorkloadClient>,
     /// The client nodes among which the adapters of the clients are spread. Empty if requests go to the servers.
     pub client_nodes: Vec<NodeName>,
@@ -52,7 +55,13 @@ pub struct WorkloadRun {
     /// What a server must take to be addressed.
     pub request_kinds: RequestKinds,
     /// `clients` may be more than this says, because each server needs at least one for the final requests.
-    pace: Pace,
+    pub pace: Pace,
+    /// The workload's own pace, while `load` has set another.
+    own_pace: Option<Pace>,
+    /// When the servers have passed the last `probe`.
+    pub served_at: Option<Time>,
+    /// For each server, the error of the last request that it did not serve, unless that request timed out.
+    pub last_errors: BTreeMap<NodeName, String>,
     /// All requests so far, in the order in which they began.
     pub operations: Vec<Call>,
     /// The time before which requests may begin, except the final ones.
@@ -69,7 +78,7 @@ pub struct WorkloadRun {
     next: Option<Time>,
     rng: Rng,
     /// The number of begins and ends of requests so far.
-    moments: u64,
+    pub moments: u64,
 }
 
 /// A client of a workload.
@@ -104,8 +113,8 @@ struct PendingRequest {
 /// The rate and the duration of a workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// The average time between two requests. `None` for no requests.
-    pub interval: Option<Span>,
+    /// Thousandths of a request per second. With 0 there are only the final requests.
+    pub rate: u64,
     /// The number of clients that make requests before the end.
     pub clients: usize,
     /// How long requests are made.
@@ -115,9 +124,15 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Returns a time that is uniform between 0 and twice the interval, so that the average is the interval.
-    fn random_interval(self, rng: &mut Rng) -> Span {
-        Span(rng.below(self.interval.unwrap_or_default().times(2).0 + 1))
+    /// Returns how long clients wait for an answer, given the largest delay.
+    pub fn timeout_for(delay: Span) -> Span {
+        Span::seconds(5).max(delay.times(10))
+    }
+
+    /// Returns the time of the next request. Intervals are uniform between 0 and twice their average.
+    fn next_after(self, last: Time, rng: &mut Rng) -> Option<Time> {
+        let average_us = 1_000_000_000_u64.checked_div(self.rate)?.max(1);
+        Some(last + Span(rng.below(2 * average_us + 1)))
     }
 }
 
@@ -144,7 +159,7 @@ impl WorkloadRun {
         let servers = servers.iter().cycle();
         let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
         let clients = clients.collect();
-        let first = now + pace.random_interval(&mut rng);
+        let next = pace.next_after(now, &mut rng);
         Self {
             kind,
             workload,
@@ -160,10 +175,53 @@ impl WorkloadRun {
             wrong_answers: Vec::new(),
             wrong_count: 0,
             earlier_messages: cluster.endpoints.server_messages,
-            next: pace.interval.map(|_| first),
+            next,
+            own_pace: None,
+            served_at: None,
+            last_errors: BTreeMap::new(),
             rng,
             moments: 0,
         }
+    }
+
+    /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.
+    pub fn set_load(&mut self, rate: Option<u64>, timeout: Span, now: Time) {
+        let own = self.own_pace.take().unwrap_or(self.pace);
+        self.own_pace = rate.is_some().then_some(own);
+        self.pace = Pace { rate: rate.unwrap_or(own.rate), timeout, ..own };
+        self.next = self.pace.next_after(now, &mut self.rng).filter(|next| self.may_send_at(*next));
+    }
+
+    /// Lets a rate that `load` has set end with the workload's time.
+    pub fn end_load(&mut self, now: Time) {
+        if self.own_pace.take().is_some() && now >= self.until {
+            self.next = None;
+        }
+    }
+
+    fn may_send_at(&self, time: Time) -> bool {
+        time < self.until || self.own_pace.is_some()
+    }
+
+    /// Returns whether a client knows that its server is down. An adapter at a client node has to find that out.
+    fn avoids_server(&self, cluster: &SimulatedCluster, client: usize) -> bool {
+        self.own_pace.is_some() && self.client_nodes.is_empty() && !cluster.is_alive(self.clients[client].server)
+    }
+
+    /// Lets a free client of a server send the next request, and returns its index in `operations`.
+    pub fn probe(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        server: NodeName,
+        timeout: Span,
+    ) -> Result<Option<usize>, RunError> {
+        let is_free =
+            |client: &usize| self.clients[*client].server == server && self.clients[*client].pending.is_none();
+        let free: Vec<_> = (0..self.clients.len()).filter(is_free).collect();
+        let Some(client) = self.rng.any_of(&free) else { return Ok(None) };
+        let request = self.workload.next(client, &mut self.rng);
+        self.send(cluster, client, request, false, timeout)?;
+        Ok(Some(self.operations.len() - 1))
     }
 
     /// Returns when the workload must act next if no answer arrives before: at the timeout of a request, or when the
@@ -174,7 +232,7 @@ impl WorkloadRun {
             self.clients.iter().filter_map(|client| client.pending.as_ref().map(|pending| pending.deadline));
         // If all clients are busy, the next request has to wait for an answer or a timeout.
         let has_free_client = self.clients[..self.pace.clients].iter().any(|client| client.pending.is_none());
-        if has_free_client { deadlines.chain(self.next).min() } else { deadlines.min() }
+        if has_free_client || self.own_pace.is_some() { deadlines.chain(self.next).min() } else { deadlines.min() }
     }
 
     /// Returns whether a client waits for an answer.
@@ -205,7 +263,11 @@ impl WorkloadRun {
         let answers = cluster.take_answers(self.clients[client].name);
         // An answer that arrives after the timeout is ignored.
         let Some(pending) = &self.clients[client].pending else { return false };
-        let (index, msg_id, is_late) = (pending.index, pending.msg_id, pending.deadline <= now);
+        let (index, msg_id) = (pending.index, pending.msg_id);
+        let WorkloadClient { name, server, .. } = self.clients[client];
+        // A response that has left before a crash is the most telling one.
+        let is_late =
+            pending.deadline <= now || self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name);
         let answer = answers.into_iter().find(|(_, body)| body["in_reply_to"] == msg_id);
         if answer.is_none() && !is_late {
             return false;
@@ -216,6 +278,10 @@ impl WorkloadRun {
         let failure = failure.map(|body| (call.body().clone(), body["text"].as_str().unwrap_or_default().to_owned()));
         let is_answered = answer.is_some() && failure.is_none();
         self.clients[client].adapter_failure = failure;
+        let error = answer
+            .as_ref()
+            .filter(|(_, body)| body["type"] == "error")
+            .map(|(_, body)| body["text"].as_str().map_or_else(|| body.to_string(), str::to_owned));
         // A wrong answer does not show whether the request took effect, so its outcome is unknown.
         let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
             self.wrong_count += 1;
@@ -229,6 +295,12 @@ impl WorkloadRun {
         let ended = self.moment(now);
         let call = &mut self.operations[index];
         (call.outcome, call.ended) = (outcome, Some(ended));
+        if !call.shows_state() {
+            match error {
+                Some(error) => self.last_errors.insert(server, error),
+                None => self.last_errors.remove(&server),
+            };
+        }
         if let Some(answer) = call.answer() {
             self.workload.note_answer(client, call.body(), answer);
             self.workload.absorb(call);
@@ -315,23 +387,25 @@ impl WorkloadRun {
     fn begin_requests(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let now = cluster.now();
         let mut were_any = false;
-        if now >= self.until {
+        if !self.may_send_at(now) {
             // Requests that are overdue because servers were slow are not made up for.
             self.next = None;
         }
         while let Some(next) = self.next.filter(|next| *next <= now) {
-            let free: Vec<_> =
-                (0..self.pace.clients).filter(|client| self.clients[*client].pending.is_none()).collect();
-            if free.is_empty() {
+            let is_free =
+                |client: &usize| self.clients[*client].pending.is_none() && !self.avoids_server(cluster, *client);
+            let free: Vec<_> = (0..self.pace.clients).filter(is_free).collect();
+            if !free.is_empty() {
+                let client = self.rng.one_of(&free);
+                let request = self.workload.next(client, &mut self.rng);
+                self.ask(cluster, client, request, false)?;
+                were_any = true;
+            } else if self.own_pace.is_none() {
                 break;
             }
-            let client = self.rng.one_of(&free);
-            let request = self.workload.next(client, &mut self.rng);
-            self.ask(cluster, client, request, false)?;
-            were_any = true;
             // The interval counts from the time at which this request was due. So a late begin does not reduce the
             // rate.
-            self.next = Some(next + self.pace.random_interval(&mut self.rng)).filter(|next| *next < self.until);
+            self.next = self.pace.next_after(next, &mut self.rng).filter(|next| self.may_send_at(*next));
         }
         Ok(were_any)
     }

@@ -1,0 +1,198 @@
+//! `load` and `probe`: commands that steer the running workload, and check that servers serve it.
+
+use std::collections::BTreeMap;
+
+use splitbrain_core::base::{Span, beginning, limits};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_script::{Choice, Choices, CommandInfo, Decimal, Duration, Phase, Programs, arguments};
+
+use crate::cluster::RunError;
+use crate::experiment::command::{Command, CommandFacts, Statement};
+use crate::experiment::execution::advance_or_idle;
+use crate::experiment::roles::resolve_targets;
+use crate::experiment::state::{EachServes, Experiment, FailureReport, MissingService, Pace, ServiceGoal};
+
+/// The limit of `probe`, unless the script sets another.
+const PROBE_LIMIT: Span = Span::seconds(60);
+/// The shortest pause between two rounds of probes, and the shortest timeout of one.
+const MIN_PAUSE: Span = Span::milliseconds(20);
+const MIN_TIMEOUT: Span = Span::milliseconds(200);
+/// How many requests a server gets in one round while they succeed. The workload chooses them, so it takes several to
+/// get both a read and a write.
+const ROUND_REQUESTS: u32 = 16;
+
+arguments! {
+    /// `load [RATE]`
+    pub struct SetLoad { rate: Option<Decimal> }
+}
+
+impl Command for SetLoad {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "load",
+            summary: "Set the rate of the running workload, in requests per second.",
+            details: "The workload keeps this rate even after its `time` is over, until the next `load` or until the \
+                      script waits for the workload's end. Without RATE, the workload returns to its own rate and \
+                      time. While a RATE is set, clients do not wait for a server that is down, and a request is \
+                      skipped if no client is free.",
+            example: "load 100",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
+        let Some(run) = &mut experiment.workloads.running else {
+            return experiment.report_finding(&CommandFailure::NoRunningWorkload);
+        };
+        run.set_load(self.rate, timeout, now);
+        Ok(())
+    }
+}
+
+/// Slow disks do not count, because a search does not know its later lines.
+fn request_timeout(experiment: &Experiment) -> Span {
+    Pace::timeout_for(experiment.settings.largest_link_delay)
+}
+
+arguments! {
+    /// `probe [within TIME] [of=SERVERS] [each=responds|reads|all]`
+    pub struct ProbeService {
+        time: Option<Duration> => behind("within"),
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
+        each: Option<EachServes> => key_and_name("each", "REQUESTS"),
+    }
+}
+
+impl Choices for EachServes {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        Self::VALUES.map(|each| Choice::word(each.word(), each)).into()
+    }
+}
+
+impl Command for ProbeService {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "probe",
+            phase: Phase::TakesTime,
+            summary: "Send requests of the running workload until a write and a read succeed, or fail the run.",
+            details: "This checks liveness. The requests go to SERVERS (all servers of the workload by default), and \
+                      must succeed within TIME (60s by default). One server is enough, unless `each` says that \
+                      every one must serve all requests, serve reads, or at least respond with a rejection. \
+                      A workload without reads needs only a write. The \
+                      requests are part of the workload's history, and are sent even after its `time` is over.",
+            example: "probe within 30s each=all",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
+            return experiment.report_finding(&CommandFailure::NoRunningWorkload);
+        };
+        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
+        let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
+        if let Some(other) = goal.servers.iter().flatten().find(|server| !addressed.contains(server)) {
+            return experiment.report_finding(&CommandFailure::NotInWorkload(*other));
+        }
+        let limit = self.time.unwrap_or(PROBE_LIMIT);
+        match await_service(experiment, &goal, limit)? {
+            Some(missing) => report_outage(experiment, &goal, missing, limit),
+            None => {
+                experiment.reports.passed_checks.insert("liveness");
+                Ok(())
+            }
+        }
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        // The end of the workload decides whether the responses were evidence.
+        CommandFacts { may_lack_evidence: true, ..CommandFacts::default() }
+    }
+}
+
+/// Sends requests of the running workload until a goal is met. Returns what is missing when `limit` has passed.
+pub fn await_service(
+    experiment: &mut Experiment,
+    goal: &ServiceGoal,
+    limit: Span,
+) -> Result<Option<MissingService>, RunError> {
+    let (begin, longest_timeout) = (experiment.cluster.now(), request_timeout(experiment));
+    let run = experiment.workloads.running.as_ref().expect("the caller has checked it");
+    let (first, servers) =
+        (run.operations.len(), goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers())));
+    // For each server, the index of its last request, and the number of its requests in this round.
+    let mut probes = BTreeMap::<_, (usize, u32)>::new();
+    let (mut next_round, mut seen_moments) = (begin, None);
+    loop {
+        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
+        let (is_new_round, elapsed) = (now >= next_round, now - begin);
+        // Most events end no request.
+        if seen_moments.replace(run.moments) != Some(run.moments) || is_new_round {
+            let missing = run.missing_service(first, goal);
+            if missing.is_empty() || elapsed >= limit {
+                run.served_at = missing.is_empty().then_some(now);
+                return Ok(missing.first().copied());
+            }
+            // A request that an outage has swallowed must not hide the end of that outage for long.
+            let timeout = elapsed.clamp(MIN_TIMEOUT, longest_timeout);
+            for &server in &servers {
+                let sent = match probes.get(&server) {
+                    _ if is_new_round => 0,
+                    Some(&(last, sent)) if sent < ROUND_REQUESTS && run.operations[last].shows_state() => sent,
+                    _ => continue,
+                };
+                if missing.iter().any(|it| it.server.is_none_or(|it| it == server))
+                    && let Some(index) = run.probe(&mut experiment.cluster, server, timeout)?
+                {
+                    probes.insert(server, (index, sent + 1));
+                }
+            }
+        }
+        if is_new_round {
+            let pause = Span((elapsed.0 / 5).min(limit.0 / 20)).max(MIN_PAUSE);
+            next_round = (now + pause).min(begin + limit);
+        }
+        advance_or_idle(experiment, next_round)?;
+    }
+}
+
+/// Reports an outage, with the last error and the last log lines of each server that is to blame.
+fn report_outage(
+    experiment: &mut Experiment,
+    goal: &ServiceGoal,
+    missing: MissingService,
+    limit: Span,
+) -> Result<(), RunError> {
+    const LOG_LINES: usize = 3;
+    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
+    let (mut text, mut evidence, mut events) = (format!("{missing} within {limit}"), String::new(), Vec::new());
+    let mut has_cause = false;
+    for server in servers.unwrap_or_else(|| Vec::from_iter(run.servers())) {
+        let state = match run.last_errors.get(&server) {
+            _ if !experiment.cluster.runs_program(server) => "is down".to_owned(),
+            Some(error) => format!("responds `{}`", on_one_line(&beginning(error, limits::QUOTED_BYTES))),
+            None => "does not respond".to_owned(),
+        };
+        if !has_cause && run.last_errors.contains_key(&server) {
+            text += &format!(": {server} {state}");
+            has_cause = true;
+        }
+        evidence += &format!("\n  {server} {state}");
+        let log = experiment.cluster.log_since_start(server);
+        for line in &log[log.len().saturating_sub(LOG_LINES)..] {
+            evidence += &format!("\n    | {line}");
+        }
+        events.extend(run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event));
+    }
+    let problems = &[Problem::of(events, text.clone())];
+    let frozen = format!("no service: {missing} within {limit}");
+    let report = FailureReport { check: "probe", kind: FailureKind::Command, text: text + &evidence, frozen, problems };
+    experiment.report(report, None)
+}
