@@ -9,13 +9,15 @@
 //! 2. `action` has the commands that a search generates.
 //! 3. `plan` compiles a user's script, finds its fault windows, and fills them.
 //! 4. `run` executes a plan, or records one while it is generated, and classifies its failure.
-//! 5. `nemesis` generates the schedule of a seed.
+//! 5. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
 //! 6. `shrink` removes what a failing plan does not need.
 //! 7. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
 //!
-//! Deliberately missing: guidance by coverage. Schedules that continued earlier ones found bugs no sooner.
+//! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.
 
 mod action;
+#[cfg(feature = "processes")]
+mod episodes;
 #[cfg(test)]
 mod invariant_tests;
 mod nemesis;
@@ -28,6 +30,8 @@ mod shrink;
 mod switches;
 
 pub use action::{CrashTrigger, SelectedNodes, ServerAction};
+#[cfg(feature = "processes")]
+pub use episodes::schedule::Liveness;
 pub use nemesis::machines::{draw_schedule, script_of_seed};
 pub use nemesis::program::{ProgramSchedule, replay_prefix};
 pub use nemesis::table::{FaultKind, FaultKinds};
@@ -45,6 +49,7 @@ pub use search::{Search, SeedRange, search};
 pub use search::{
     campaign::{Campaign, CampaignEvent, SearchError, SearchSubject},
     processes::is_same_on_processes,
+    program::ProgramSearch,
     report::{ReportedSchedule, SearchReport, SearchedPart, merge},
     saving::{file_name, save_new, summary_of},
 };

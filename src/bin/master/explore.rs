@@ -5,7 +5,9 @@ use std::path::Path;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, ToolError, Verdict, limits};
-use splitbrain_explore::{Campaign, FaultKinds, ProgramSchedule, SearchError, SearchSubject, SearchedPart, SeedRange};
+use splitbrain_explore::{
+    Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSubject, SearchedPart, SeedRange,
+};
 use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_sim::experiment::{Script, check, parse_checked};
 
@@ -53,10 +55,10 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     drop((progress, removal, orphans));
     let (report, can_lose_power) = result?;
     print_report(&report, arguments.format)?;
-    if let (SearchSubject::Program(schedule), Verdict::Passed) = (&subject, report.verdict())
-        && let Some(notice) = schedule.untried_notice(can_lose_power)
-    {
-        tell(format_args!("notice: {notice}"));
+    if let (SearchSubject::Program(search), Verdict::Passed) = (&subject, report.verdict()) {
+        for notice in [search.liveness_notice(), search.schedule.untried_notice(can_lose_power)].into_iter().flatten() {
+            tell(format_args!("notice: {notice}"));
+        }
     }
     if report.schedules == 0 && interruption.early_end().is_some() && !interruption.happened() {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
@@ -87,8 +89,8 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
         SearchSubject::Protocol(_) if arguments.faults_value().is_some() => {
             tell("notice: --faults has an effect only with --run or --script");
         }
-        SearchSubject::Program(schedule) if !schedule.has_check() => {
-            let remedy = if schedule.has_periods() {
+        SearchSubject::Program(search) if !search.schedule.has_check() => {
+            let remedy = if search.schedule.has_periods() {
                 "add `expect` or `exec` after the fault period (a search compares no snapshots)"
             } else {
                 "put `nemesis for 10s` or a `workload` before the checks, or else the faults follow the last line"
@@ -109,14 +111,19 @@ fn read_script(path: &Path) -> Result<Script, ToolError> {
 
 fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, String> {
     let kinds = FaultKinds::of(&arguments.faults);
+    let liveness = Liveness { limit: arguments.recovery_limit, of_majority: arguments.majority_serves };
+    let subject = |schedule| {
+        let search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
+        Ok(SearchSubject::Program(Box::new(search)))
+    };
     if let Some(script) = script {
-        return ProgramSchedule::of_script(script, kinds).map(SearchSubject::Program);
+        return ProgramSchedule::of_script(script, kinds).and_then(subject);
     }
     let Some(run) = &arguments.run else { return Ok(SearchSubject::Protocol(arguments.built_in_servers())) };
     let gateway = arguments.gateway.as_ref().map(|name| format!(" gateway={name}"));
     let line = run_statement(run) + gateway.as_deref().unwrap_or_default();
     let (servers, workload) = arguments.servers_and_workload();
-    ProgramSchedule::of_program(&line, servers as u32, workload, kinds).map(SearchSubject::Program)
+    ProgramSchedule::of_program(&line, servers as u32, workload, kinds).and_then(subject)
 }
 
 fn searched_part(arguments: &ExploreArguments, subject: &SearchSubject, script: Option<&Script>) -> SearchedPart {
@@ -148,6 +155,9 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
     let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
     explore
         .optional("--faults", arguments.faults_value())
+        .optional("--recovery-limit", arguments.recovery_limit.map(|it| it.to_string()))
+        .flag("--majority-serves", arguments.majority_serves)
+        .optional("--shrink-limit", arguments.shrink_limit.map(|it| it.to_string()))
         .optional("--step-limit", step_limit.map(|it| it.to_string()))
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
         .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::StallCommand;
 use splitbrain_sim::cluster::NodeSpec;
-use splitbrain_sim::experiment::{Statement, joined_nodes};
+use splitbrain_sim::experiment::{EachServes, ServiceGoal, Statement, joined_nodes};
 
 use crate::switches::ScheduleCheck;
 
@@ -30,6 +30,12 @@ pub enum Action {
     /// `nodes 3`
     Nodes(u32),
     Workload(WorkloadSetup),
+    /// `load 0.5`, in thousandths of a request per second.
+    Load(Option<u64>),
+    /// `probe within 60s each=all`
+    Probe(ServiceGoal, Span),
+    /// `printLeader`, which runs the command of `role`.
+    PrintLeader,
     /// `stall s1 for 1ms at "main"`
     Stall(Box<StallCommand>),
     /// `nemesis begin`
@@ -91,6 +97,9 @@ impl Action {
             Self::Cluster(_) => "cluster",
             Self::Nodes(_) => "nodes",
             Self::Workload(_) => "workload",
+            Self::Load(_) => "load",
+            Self::Probe(..) => "probe",
+            Self::PrintLeader => "printLeader",
             Self::Stall(_) => "stall",
             Self::BeginPeriod | Self::EndPeriod => "nemesis",
             Self::Wait(_) => "wait",
@@ -169,7 +178,13 @@ impl Display for Action {
             Self::Server(action) => action.fmt(f),
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
             Self::VerifyAll => write!(f, "{command} all"),
-            Self::Stabilize => f.write_str(command),
+            Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
+            Self::Load(Some(rate)) => write!(f, "{command} {}", *rate as f64 / 1_000.0),
+            Self::Probe(ServiceGoal { servers, each }, limit) => {
+                write!(f, "{command} within {limit}")?;
+                write_option(f, "of", servers.clone().map(SelectedNodes::Only))?;
+                write_option(f, "each", each.map(EachServes::word))
+            }
             Self::User(user) => f.write_str(&user.statement.canonical()),
         }
     }

@@ -37,6 +37,8 @@ pub enum LinkAction {
     Duplicate { percent: u8, lag: Option<Span> },
     /// `delay s1 * 5ms`, or with jitter, which also reorders messages: `delay * * 5ms jitter 4ms order any`
     Delay { nodes: SelectedNodes, delay: Span, jitter: Option<Span> },
+    /// `rate * * 10mbit`, which also splits TCP data into segments.
+    Rate { megabits: u32 },
     /// `reset s1 s2`
     ResetConnections(SelectedLinks),
     /// `network reset`
@@ -56,6 +58,8 @@ impl LinkAction {
             Self::Delay { nodes, .. } => Some(Self::Delay { nodes: nodes.clone(), delay: DEFAULT_DELAY, jitter: None }),
             // These end with the message that they hit. The nemesis finds a held message in the cluster.
             Self::DropNext(_) | Self::HoldNext(_) | Self::DuplicateNext { .. } => None,
+            // It lasts until the network is reset.
+            Self::Rate { .. } => None,
             // Programs reconnect without help.
             Self::ResetConnections(_) => None,
             Self::Mend(_) | Self::Deliver(_) | Self::Release(_) | Self::DeliverNext { .. } | Self::Reset => None,
@@ -74,6 +78,7 @@ impl LinkAction {
             Self::Duplicate { .. } | Self::DuplicateNext { .. } => "duplicate",
             Self::Delay { .. } => "delay",
             Self::ResetConnections(_) => "reset",
+            Self::Rate { .. } => "rate",
             Self::Reset => "network",
         }
     }
@@ -98,6 +103,7 @@ impl Display for LinkAction {
                 if *delay == Span(0) { write!(f, " {nodes} * 0ms") } else { write!(f, " {nodes} * {delay}") }?;
                 jitter.map_or(Ok(()), |jitter| write!(f, " jitter {jitter} order any"))
             }
+            Self::Rate { megabits } => write!(f, " * * {megabits}mbit"),
             Self::Reset => f.write_str(" reset"),
         }
     }
@@ -158,6 +164,17 @@ pub enum SelectedNodes {
     All,
     /// `s1,s3`
     Only(Vec<NodeName>),
+}
+
+impl SelectedNodes {
+    /// Returns the nodes, given all of them.
+    #[must_use]
+    pub fn among(self, all: &[NodeName]) -> Vec<NodeName> {
+        match self {
+            Self::All => all.to_vec(),
+            Self::Only(nodes) => nodes,
+        }
+    }
 }
 
 impl From<NodeName> for SelectedNodes {

@@ -3,8 +3,8 @@
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
-use splitbrain_core::base::{ClockRate, NodeName, Offset};
-use splitbrain_core::fault::{ClockFault, DiskFault};
+use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
+use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
 use splitbrain_core::wire::program_disk::CrashOutcome;
 
 use crate::action::network::SelectedNodes;
@@ -20,6 +20,15 @@ pub enum ServerAction {
     CancelCrash(SelectedNodes),
     /// `kill s1`
     Kill(SelectedNodes),
+    /// `stop s1 timeout=kill`, or `stop s1 signal=KILL`
+    Stop {
+        /// The servers.
+        servers: SelectedNodes,
+        /// Whether they get SIGTERM.
+        is_graceful: bool,
+    },
+    /// `restart all within 60s`
+    RestartWithin(Span),
     /// `restart s1`
     Restart(SelectedNodes),
     /// `restart s1 wait=none`
@@ -34,20 +43,39 @@ pub enum ServerAction {
     Clock(NodeName, ClockFault),
     /// `disk s1 full`
     Disk(SelectedNodes, DiskFault),
+    /// `disk s1 fail syncs in "wal/*"`. The pattern needs no escapes.
+    FailFiles(NodeName, DiskAccess, Arc<str>),
 }
 
 impl ServerAction {
     pub(super) fn undo(&self) -> Option<Self> {
         match self {
             // The nemesis finds dead and doomed servers in the cluster, and would otherwise count them twice.
-            Self::Crash(_) | Self::Kill(_) | Self::CrashAt(..) => None,
+            Self::Crash(_) | Self::Kill(_) | Self::CrashAt(..) | Self::Stop { .. } => None,
             Self::Pause(servers) => Some(Self::Resume(servers.clone())),
             Self::Clock(_, ClockFault::Rate { rate: ClockRate::TRUE }) => None,
             Self::Clock(node, fault) => Some(Self::Clock(*node, undo_clock_fault(*fault))),
             // Nothing restores lost data.
             Self::Disk(_, DiskFault::Flip { .. } | DiskFault::Wipe | DiskFault::Heal) | Self::Nominate(_) => None,
-            Self::Disk(servers, _) => Some(Self::Disk(servers.clone(), DiskFault::Heal)),
-            Self::CancelCrash(_) | Self::Restart(_) | Self::RestartWithoutWait(_) | Self::Resume(_) => None,
+            Self::Disk(..) | Self::FailFiles(..) => Some(Self::Disk(self.targets(), DiskFault::Heal)),
+            Self::CancelCrash(_)
+            | Self::Restart(_)
+            | Self::RestartWithoutWait(_)
+            | Self::RestartWithin(_)
+            | Self::Resume(_) => None,
+        }
+    }
+
+    /// Returns the servers that the action applies to.
+    pub(crate) fn targets(&self) -> SelectedNodes {
+        use ServerAction::*;
+        match self {
+            CrashAt(node, _) | Nominate(node) | Clock(node, _) | FailFiles(node, ..) => (*node).into(),
+            Crash(nodes) | CancelCrash(nodes) | Kill(nodes) | Stop { servers: nodes, .. } | Disk(nodes, _) => {
+                nodes.clone()
+            }
+            Restart(nodes) | RestartWithoutWait(nodes) | Pause(nodes) | Resume(nodes) => nodes.clone(),
+            RestartWithin(_) => SelectedNodes::All,
         }
     }
 
@@ -55,12 +83,13 @@ impl ServerAction {
         match self {
             Self::Crash(_) | Self::CrashAt(..) | Self::CancelCrash(_) => "crash",
             Self::Kill(_) => "kill",
-            Self::Restart(_) | Self::RestartWithoutWait(_) => "restart",
+            Self::Restart(_) | Self::RestartWithoutWait(_) | Self::RestartWithin(_) => "restart",
+            Self::Stop { .. } => "stop",
             Self::Pause(_) => "pause",
             Self::Resume(_) => "resume",
             Self::Nominate(_) => "nominate",
             Self::Clock(..) => "clock",
-            Self::Disk(..) => "disk",
+            Self::Disk(..) | Self::FailFiles(..) => "disk",
         }
     }
 }
@@ -75,21 +104,20 @@ fn undo_clock_fault(fault: ClockFault) -> ClockFault {
 
 impl Display for ServerAction {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let command = self.command();
-        let servers = match self {
-            Self::CrashAt(server, trigger) => return write!(f, "{command} {server} {trigger}"),
-            Self::Nominate(server) => return write!(f, "{command} {server}"),
-            Self::Clock(node, fault) => return write!(f, "{command} {node} {fault}"),
-            Self::Crash(servers) | Self::CancelCrash(servers) | Self::Kill(servers) | Self::Disk(servers, _) => servers,
-            Self::Restart(servers) | Self::RestartWithoutWait(servers) => servers,
-            Self::Pause(servers) | Self::Resume(servers) => servers,
-        };
-        let servers: &dyn Display = if *servers == SelectedNodes::All { &"all" } else { servers };
+        match self.targets() {
+            SelectedNodes::All => write!(f, "{} all", self.command())?,
+            servers @ SelectedNodes::Only(_) => write!(f, "{} {servers}", self.command())?,
+        }
         match self {
-            Self::RestartWithoutWait(_) => write!(f, "{command} {servers} wait=none"),
-            Self::CancelCrash(_) => write!(f, "{command} {servers} off"),
-            Self::Disk(_, fault) => write!(f, "{command} {servers} {fault}"),
-            _ => write!(f, "{command} {servers}"),
+            Self::CrashAt(_, trigger) => write!(f, " {trigger}"),
+            Self::Clock(_, fault) => write!(f, " {fault}"),
+            Self::Stop { is_graceful, .. } => f.write_str(if *is_graceful { " timeout=kill" } else { " signal=KILL" }),
+            Self::RestartWithoutWait(_) => f.write_str(" wait=none"),
+            Self::RestartWithin(limit) => write!(f, " within {limit}"),
+            Self::CancelCrash(_) => f.write_str(" off"),
+            Self::Disk(_, fault) => write!(f, " {fault}"),
+            Self::FailFiles(_, access, files) => write!(f, " fail {access} in \"{files}\""),
+            _ => Ok(()),
         }
     }
 }

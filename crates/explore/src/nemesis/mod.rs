@@ -15,7 +15,7 @@ mod operations;
 mod power;
 pub mod program;
 pub mod table;
-mod testbed;
+pub mod testbed;
 
 use splitbrain_core::base::{NodeName, Rng, Span, Time};
 use splitbrain_sim::cluster::SimulatedCluster;

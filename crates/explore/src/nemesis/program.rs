@@ -10,7 +10,6 @@ use crate::action::{Action, ClusterSetup, ServerAction, WorkloadSetup};
 use crate::nemesis::Nemesis;
 use crate::nemesis::table::{FaultKinds, POWER, THREADS, faults_for};
 use crate::nemesis::testbed::{ClusterShape, Testbed};
-use crate::plan::recovery::recovery_lines;
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
 use crate::plan::{Origin, Plan, PlanLine};
 use crate::run::failure::{FailureCause, RunFailure};
@@ -30,6 +29,8 @@ pub struct ProgramSchedule {
     pub(crate) plan: Plan,
     pub(crate) cluster: ClusterShape,
     pub(crate) kinds: FaultKinds,
+    /// The option for which all servers must run under the supervisor.
+    pub(crate) needs_supervisor: Option<String>,
 }
 
 impl ProgramSchedule {
@@ -68,17 +69,25 @@ impl ProgramSchedule {
         let statements = plan.statements_before_periods();
         let has_packets = networked_program(&statements).is_some();
         // Other scripts keep the schedules that their seeds have always had.
-        let has_client_hosts = has_packets && (plan.has_periods() || client_programs(&statements).next().is_some());
+        let has_client_hosts = has_packets
+            && (plan.has_periods() || kinds.needs_episodes() || client_programs(&statements).next().is_some());
         let client_hosts = if has_client_hosts { clients } else { Vec::new() };
         let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape::default() };
         kinds.check(&plan, &cluster)?;
-        Ok(Self { plan, cluster, kinds })
+        let needs_supervisor = kinds.needs_episodes().then(|| format!("`--faults {kinds}`"));
+        Ok(Self { plan, cluster, kinds, needs_supervisor })
     }
 
     /// Returns a notice about the kinds of faults that apply to these servers, but are not drawn.
     #[must_use]
     pub fn untried_notice(&self, can_lose_power: bool) -> Option<String> {
         self.kinds.untried_notice(&ClusterShape { can_lose_power, ..self.cluster.clone() })
+    }
+
+    /// Returns whether the nemesis has a fault of the selected kinds.
+    #[must_use]
+    pub fn has_rapid_faults(&self) -> bool {
+        !faults_for(&self.cluster, &self.kinds).is_empty()
     }
 
     /// Returns a word that names the files of findings.
@@ -181,14 +190,24 @@ impl ProgramSchedule {
     }
 
     /// Executes the lines before the first window.
-    fn begin(&self, run: &mut LiveRun, plan: &Plan) -> Result<(), RunEnd> {
+    pub(crate) fn begin(&self, run: &mut LiveRun, plan: &Plan) -> Result<(), RunEnd> {
         // A period is invalid without its waits.
         let known = if plan.has_periods() { &plan.with_faults(&SlotFaults::new()) } else { plan };
         run.announce(known.actions())?;
-        if self.kinds.contains(&POWER) {
+        if self.kinds.needs_disks() {
             run.runner.expect_disk_faults(false);
         }
         run.perform_lines(&plan.lines[..plan.first_slot().position])?;
+        let cluster = run.cluster();
+        run.is_supervised = !cluster.goes_by_wall_clock()
+            && self.cluster.servers.iter().all(|server| cluster.capabilities(*server).supervisor);
+        if let Some(option) = &self.needs_supervisor
+            && !run.is_supervised
+        {
+            return Err(RunEnd::Invalid(format!(
+                "{option} requires servers that run under the supervisor, in virtual time; `--faults all` works with any server"
+            )));
+        }
         let obstacle = self.obstacle_to_power_loss(run);
         run.supports_power_loss = obstacle.is_none();
         if let Some(obstacle) = obstacle
@@ -238,12 +257,13 @@ fn fill_windows(nemesis: &mut Nemesis<'_>, plan: &Plan) -> Result<(), RunEnd> {
         }
         let Testbed { run, pending_heals, .. } = &mut nemesis.testbed;
         pending_heals.clear();
-        run.perform_lines(&recovery_lines(&run.plan.lines[begin..], true))?;
+        run.perform_lines(&plan.recovery_of(&run.plan.lines[begin..], true))?;
     }
     nemesis.testbed.run.perform_lines(&plan.lines[next..])
 }
 
-fn takes_time(line: &PlanLine) -> bool {
+/// Returns whether a user line may let time pass.
+pub fn takes_time(line: &PlanLine) -> bool {
     line.statement().is_some_and(|it| matches!(it.command.phase, Phase::Operation | Phase::TakesTime | Phase::Block))
 }
 

@@ -33,9 +33,24 @@ pub struct FaultKind {
     obstacle: fn(&Plan, &ClusterShape) -> Option<&'static str>,
 }
 
-static KINDS: &[&FaultKind] = &[&NETWORK, &PROCESSES, &RESETS, &POWER, &THREADS];
+static KINDS: &[&FaultKind] = &[
+    &NETWORK,
+    &PROCESSES,
+    &RESETS,
+    &POWER,
+    &THREADS,
+    &PACKETS,
+    &STOPS,
+    &DISKS,
+    &CLOCKS,
+    &SURVIVABLE,
+    &DRIFT,
+    &DATA_LOSS,
+];
+/// The kinds that only episodes have.
+static EPISODE_KINDS: &[&FaultKind] = &[&PACKETS, &STOPS, &DISKS, &CLOCKS, &DRIFT, &DATA_LOSS];
 
-static NETWORK: FaultKind = FaultKind {
+pub static NETWORK: FaultKind = FaultKind {
     name: "network",
     includes: &[],
     help: "injects only network faults",
@@ -43,7 +58,7 @@ static NETWORK: FaultKind = FaultKind {
     is_suggested: |cluster| has_links(cluster) || has_client_hosts(cluster),
     obstacle: |_, _| None,
 };
-static PROCESSES: FaultKind = FaultKind {
+pub static PROCESSES: FaultKind = FaultKind {
     name: "all",
     includes: &[&NETWORK],
     help: "also pauses, kills and restarts servers",
@@ -51,7 +66,7 @@ static PROCESSES: FaultKind = FaultKind {
     is_suggested: always,
     obstacle: |_, _| None,
 };
-static RESETS: FaultKind = FaultKind {
+pub static RESETS: FaultKind = FaultKind {
     name: "resets",
     includes: &[],
     help: "resets TCP connections",
@@ -76,6 +91,62 @@ pub static THREADS: FaultKind = FaultKind {
     // Stalls test a program's threads and not its fault tolerance.
     is_suggested: |_| false,
     obstacle: obstacle_to_stalls,
+};
+pub static PACKETS: FaultKind = FaultKind {
+    name: "packets",
+    includes: &[],
+    help: "holds, reorders, duplicates and splits packets",
+    description: "late and split packets",
+    is_suggested: |cluster| has_sockets(cluster) && (NETWORK.is_suggested)(cluster),
+    obstacle: |_, _| None,
+};
+pub static STOPS: FaultKind = FaultKind {
+    name: "stops",
+    includes: &[],
+    help: "shuts servers down with a signal",
+    description: "shutdowns",
+    is_suggested: has_sockets,
+    obstacle: obstacle_to_resets,
+};
+pub static DISKS: FaultKind = FaultKind {
+    name: "disks",
+    includes: &[],
+    help: "lets disks fill up, fail and stall",
+    description: "disk errors",
+    is_suggested: has_sockets,
+    obstacle: |_, _| None,
+};
+pub static CLOCKS: FaultKind = FaultKind {
+    name: "clocks",
+    includes: &[],
+    help: "sets the date forward and back",
+    description: "clock jumps",
+    is_suggested: has_sockets,
+    obstacle: |_, _| None,
+};
+pub static SURVIVABLE: FaultKind = FaultKind {
+    name: "survivable",
+    includes: &[&NETWORK, &PROCESSES, &RESETS, &POWER, &PACKETS, &STOPS, &DISKS, &CLOCKS],
+    help: "selects all of these but `threads`: the faults that a correct system must survive",
+    description: "survivable faults",
+    is_suggested: |_| false,
+    obstacle: |_, _| None,
+};
+pub static DRIFT: FaultKind = FaultKind {
+    name: "drift",
+    includes: &[],
+    help: "changes the speed of clocks, which breaks correct leases",
+    description: "clock drift",
+    is_suggested: |_| false,
+    obstacle: |_, _| None,
+};
+pub static DATA_LOSS: FaultKind = FaultKind {
+    name: "data-loss",
+    includes: &[],
+    help: "wipes one disk or lets it lie about syncs, so a correct system may lose data",
+    description: "lost disks",
+    is_suggested: |_| false,
+    obstacle: |_, _| None,
 };
 
 /// A function that draws the details of a fault, and executes it.
@@ -108,7 +179,7 @@ static FAULTS: &[FaultRow] = &[
     row(faults::wipe_disk, 1, |cluster| cluster.has_consensus, None, &[Crashes]),
     row(faults::nominate, 12, |cluster| cluster.has_consensus, None, &[Nominations]),
     row(faults::depose, 12, has_links, Some(&NETWORK), &[Partitions]),
-    row(faults::reset_connections, 16, always, Some(&RESETS), &[]),
+    row(faults::reset_connections, 16, |cluster| cluster.has_packets, Some(&RESETS), &[]),
     row(faults::disturb_client, 10, has_client_hosts, Some(&NETWORK), &[]),
     row(power::crash_server, 8, always, Some(&POWER), &[]),
     row(power::crash_all_servers, 8, always, Some(&POWER), &[]),
@@ -127,11 +198,16 @@ const fn row(
     FaultRow { inject, weight, applies_to, kind, switches }
 }
 
-fn always(_: &ClusterShape) -> bool {
+/// Servers with sockets can lose power only under the supervisor.
+fn has_sockets(cluster: &ClusterShape) -> bool {
+    cluster.has_packets && cluster.can_lose_power
+}
+
+pub fn always(_: &ClusterShape) -> bool {
     true
 }
 
-fn has_links(cluster: &ClusterShape) -> bool {
+pub fn has_links(cluster: &ClusterShape) -> bool {
     cluster.servers.len() > 1
 }
 
@@ -139,7 +215,7 @@ fn has_typed_messages(cluster: &ClusterShape) -> bool {
     has_links(cluster) && !cluster.has_packets
 }
 
-fn has_client_hosts(cluster: &ClusterShape) -> bool {
+pub fn has_client_hosts(cluster: &ClusterShape) -> bool {
     !cluster.client_hosts.is_empty()
 }
 
@@ -193,12 +269,7 @@ impl FaultKind {
     /// Returns the sentences that explain the values.
     #[must_use]
     pub fn help() -> String {
-        let each: String = KINDS.iter().map(|kind| format!("`{}` {}. ", kind.name, kind.help)).collect();
-        let default = FaultKinds::default();
-        let others = KINDS.iter().filter(|kind| !default.contains(kind));
-        let mut others: Vec<_> = others.map(|kind| format!("`{}`", kind.name)).collect();
-        let last = others.pop().unwrap_or_default();
-        format!("{each}{} and {last} are not part of `{default}`.", others.join(", "))
+        KINDS.iter().map(|kind| format!("`{}` {}.", kind.name, kind.help)).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -218,14 +289,29 @@ impl FaultKinds {
         self.0.contains(&kind)
     }
 
+    /// Returns whether one of the kinds is drawn only in episodes.
+    #[must_use]
+    pub fn needs_episodes(&self) -> bool {
+        EPISODE_KINDS.iter().any(|kind| self.contains(kind))
+    }
+
+    pub(crate) fn needs_disks(&self) -> bool {
+        [&POWER, &DISKS, &DATA_LOSS].iter().any(|kind| self.contains(kind))
+    }
+
+    /// Returns the kinds that no other one includes.
+    fn named(&self) -> impl Iterator<Item = &&'static FaultKind> {
+        self.0.iter().filter(|kind| !self.0.iter().any(|other| other.includes.contains(kind)))
+    }
+
     /// Stalls begin with the first line of a script, unlike the faults of the nemesis.
-    pub(super) fn has_only_stalls(&self) -> bool {
+    pub(crate) fn has_only_stalls(&self) -> bool {
         self.0 == [&THREADS]
     }
 
     /// Returns an error if a plan rules out one of the kinds.
     pub(super) fn check(&self, plan: &Plan, cluster: &ClusterShape) -> Result<(), String> {
-        for kind in &self.0 {
+        for kind in self.named() {
             if let Some(obstacle) = (kind.obstacle)(plan, cluster) {
                 return Err(format!("`--faults {}` {obstacle}", kind.name));
             }
@@ -241,6 +327,9 @@ impl FaultKinds {
             return None;
         }
         let names = untried.iter().map(|kind| kind.description).collect::<Vec<_>>().join(", ");
+        if has_sockets(cluster) {
+            untried.push(&SURVIVABLE);
+        }
         let all = Self::of(&[&self.0[..], &untried].concat());
         Some(format!("faults not tried: {names}; to include them, use `--faults {all}`"))
     }
@@ -254,8 +343,7 @@ impl Default for FaultKinds {
 
 impl Display for FaultKinds {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let needed = self.0.iter().filter(|kind| !self.0.iter().any(|other| other.includes.contains(kind)));
-        f.write_str(&needed.map(|kind| kind.name).collect::<Vec<_>>().join(","))
+        f.write_str(&self.named().map(|kind| kind.name).collect::<Vec<_>>().join(","))
     }
 }
 

@@ -20,6 +20,7 @@ use splitbrain_script::Phase;
 use splitbrain_sim::experiment::{Script, Statement, ThreadMode, clear_seed, seed_of, set_threads};
 
 use crate::action::{Action, ServerAction, UserCommand, WorkloadSetup};
+use crate::plan::recovery::EpisodeRecovery;
 use crate::plan::windows::FaultWindow;
 
 /// The lines of a script. Displayed, it is that script.
@@ -29,6 +30,8 @@ pub struct Plan {
     pub lines: Vec<PlanLine>,
     /// The windows that are still to be [filled](Self::with_faults), in order. They refer to lines by index.
     pub(crate) windows: Vec<FaultWindow>,
+    /// How each window ends, if its faults are episodes.
+    pub(crate) recovery: Option<EpisodeRecovery>,
 }
 
 /// A command, and why the plan has it.
@@ -200,7 +203,7 @@ fn is_exec(statement: &Statement) -> bool {
 
 impl FromIterator<PlanLine> for Plan {
     fn from_iter<I: IntoIterator<Item = PlanLine>>(lines: I) -> Self {
-        Self { lines: Vec::from_iter(lines), windows: Vec::new() }
+        Self { lines: Vec::from_iter(lines), ..Self::default() }
     }
 }
 

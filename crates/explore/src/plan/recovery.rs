@@ -1,49 +1,144 @@
 //! Finds the lines that bring a program's servers back after faults, whichever faults shrinking has removed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::NodeName;
-use splitbrain_core::fault::DiskFault;
+use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
+use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
 
 use crate::action::{Action, SelectedNodes, ServerAction};
-use crate::plan::{Origin, PlanLine};
+use crate::plan::{Origin, Plan, PlanLine};
 
-/// Returns the lines that bring back the servers which the faults of a window leave paused, slow or dead. What the
-/// user's own lines have done to servers stays.
-pub fn recovery_lines(window: &[PlanLine], resets_network: bool) -> Vec<PlanLine> {
-    use ServerAction::*;
-    let [mut paused, mut dead, mut slow, mut doomed]: [StoppedServers; 4] = Default::default();
-    for line in window {
-        let Action::Server(action) = &line.action else { continue };
-        match action {
-            Pause(servers) => paused.add(servers),
-            Resume(servers) => paused.remove(servers),
-            Kill(servers) | Crash(servers) => dead.add(servers),
-            Restart(servers) => dead.remove(servers),
-            // The final `restart` waits until these servers are ready.
-            RestartWithoutWait(servers) => dead.add(servers),
-            // A script does not tell whether a scheduled crash has happened, so both cases are healed.
-            CrashAt(server, _) => doomed.add(&(*server).into()),
-            CancelCrash(servers) => {
-                doomed.remove(servers);
-                dead.add(servers);
+/// How long a server may take to exit after an error of its disk.
+const EXIT_TIME: Span = Span::seconds(5);
+
+/// What follows the heals of a window of episodes.
+#[derive(Clone, Debug)]
+pub struct EpisodeRecovery {
+    /// How long restarted servers may take to become ready.
+    pub limit: Span,
+    /// The lines that check liveness. The first is a `probe`.
+    pub checks: Vec<Action>,
+}
+
+impl Plan {
+    /// Returns the lines that bring back the servers which the faults of a window leave paused, slow or dead. What the
+    /// user's own lines have done to servers stays.
+    pub(crate) fn recovery_of(&self, window: &[PlanLine], resets_network: bool) -> Vec<PlanLine> {
+        let mut damage = Damage::default();
+        for line in window {
+            if let Action::Server(action) = &line.action {
+                damage.note(action);
             }
-            Disk(servers, DiskFault::Slow { .. }) => slow.add(servers),
-            Disk(servers, DiskFault::Heal) => slow.remove(servers),
-            // `torn` needs no heal, and the others are drawn only for state machines.
-            Nominate(_) | Clock(..) | Disk(..) => {}
+        }
+        let mut actions = if resets_network { vec![Action::RESET_NETWORK] } else { Vec::new() };
+        if window.iter().any(|line| matches!(line.action, Action::Load(_))) {
+            actions.push(Action::Load(None));
+        }
+        actions.extend(damage.heals(self.recovery.as_ref().map(|recovery| recovery.limit)));
+        actions.extend(self.recovery.iter().flat_map(|recovery| recovery.checks.clone()));
+        actions.into_iter().map(|action| PlanLine { origin: Origin::Recovery, action }).collect()
+    }
+}
+
+/// What the faults of a window may have left. A script does not tell whether a scheduled crash or a disk error has
+/// happened, so both cases are healed.
+#[derive(Default)]
+struct Damage {
+    paused: StoppedServers,
+    dead: StoppedServers,
+    doomed: StoppedServers,
+    faulty_disks: StoppedServers,
+    /// The servers that may have got `EIO` since their start. They need not serve again without a restart.
+    failed: BTreeSet<NodeName>,
+    /// After a failed sync, only a reboot makes the page cache agree with the disk.
+    has_failed_syncs: bool,
+    /// How long after the heal a sync may still block, or a server may still exit.
+    aftermath: Span,
+    /// The sum of the jumps of each clock, in microseconds.
+    offsets: BTreeMap<NodeName, i64>,
+    rates: BTreeMap<NodeName, ClockRate>,
+}
+
+impl Damage {
+    fn note(&mut self, action: &ServerAction) {
+        use ServerAction::*;
+        let servers = &action.targets();
+        match action {
+            Pause(_) => self.paused.add(servers),
+            Resume(_) => self.paused.remove(servers),
+            Kill(_) | Crash(_) => {
+                self.dead.add(servers);
+                let ended = servers.clone().among(&Vec::from_iter(self.failed.clone()));
+                self.failed.retain(|server| !ended.contains(server) || self.faulty_disks.named.contains(server));
+            }
+            Restart(_) | RestartWithin(_) => self.dead.remove(servers),
+            // The final `restart` waits until these servers are ready.
+            Stop { .. } | RestartWithoutWait(_) => self.dead.add(servers),
+            CrashAt(..) => self.doomed.add(servers),
+            CancelCrash(_) => {
+                self.doomed.remove(servers);
+                self.dead.add(servers);
+            }
+            Disk(_, DiskFault::Heal) => self.faulty_disks.remove(servers),
+            Disk(_, DiskFault::Slow { by }) => {
+                self.faulty_disks.add(servers);
+                // The syncs of several threads may be queued.
+                self.aftermath = self.aftermath.max(by.times(3));
+            }
+            Disk(_, DiskFault::Full | DiskFault::Lie) => {
+                self.faulty_disks.add(servers);
+                self.dead.add(servers);
+                self.aftermath = self.aftermath.max(EXIT_TIME);
+            }
+            Disk(_, DiskFault::Fail(_)) | FailFiles(..) => {
+                self.faulty_disks.add(servers);
+                self.has_failed_syncs |=
+                    matches!(action, Disk(_, DiskFault::Fail(DiskAccess::Syncs)) | FailFiles(_, DiskAccess::Syncs, _));
+                self.failed.extend(servers.clone().among(&[]));
+            }
+            Clock(node, ClockFault::Jump { offset }) => {
+                *self.offsets.entry(*node).or_default() += match offset {
+                    Offset::Ahead(span) => span.0 as i64,
+                    Offset::Back(span) => -(span.0 as i64),
+                };
+            }
+            Clock(node, ClockFault::Rate { rate }) => {
+                self.rates.insert(*node, *rate);
+            }
+            Nominate(_) | Disk(_, DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Wipe) => {}
         }
     }
-    dead.named.extend(&doomed.named);
-    let heals = [
-        (doomed, CancelCrash(SelectedNodes::All)),
-        (slow, Disk(SelectedNodes::All, DiskFault::Heal)),
-        (paused, Resume(SelectedNodes::All)),
-        (dead, Restart(SelectedNodes::All)),
-    ];
-    let mut actions = if resets_network { vec![Action::RESET_NETWORK] } else { Vec::new() };
-    actions.extend(heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()));
-    actions.into_iter().map(|action| PlanLine { origin: Origin::Recovery, action }).collect()
+
+    /// Returns the heals. Only episodes have a `limit`, and faults with an aftermath that matters.
+    fn heals(self, limit: Option<Span>) -> Vec<Action> {
+        use ServerAction::*;
+        let lasting = [
+            (&self.doomed, CancelCrash(SelectedNodes::All)),
+            (&self.faulty_disks, Disk(SelectedNodes::All, DiskFault::Heal)),
+            (&self.paused, Resume(SelectedNodes::All)),
+        ];
+        let mut heals: Vec<Action> =
+            lasting.into_iter().filter(|(servers, _)| !servers.is_empty()).map(|(_, heal)| heal.into()).collect();
+        for (node, sum) in self.offsets.into_iter().filter(|(_, sum)| *sum != 0) {
+            let distance = Span(sum.unsigned_abs());
+            let offset = if sum > 0 { Offset::Back(distance) } else { Offset::Ahead(distance) };
+            heals.push(Clock(node, ClockFault::Jump { offset }).into());
+        }
+        for (node, _) in self.rates.into_iter().filter(|(_, rate)| *rate != ClockRate::TRUE) {
+            heals.push(Clock(node, ClockFault::Rate { rate: ClockRate::TRUE }).into());
+        }
+        if limit.is_some() && self.aftermath > Span(0) {
+            heals.push(Action::Wait(self.aftermath));
+        }
+        if !self.failed.is_empty() {
+            let end = if self.has_failed_syncs { Crash } else { Kill };
+            heals.push(end(Vec::from_iter(self.failed.clone()).into()).into());
+        }
+        if !self.dead.is_empty() || !self.failed.is_empty() || !self.doomed.is_empty() {
+            heals.push(limit.map_or(Restart(SelectedNodes::All), RestartWithin).into());
+        }
+        heals
+    }
 }
 
 /// The servers that one kind of fault may have left stopped.
@@ -76,16 +171,13 @@ impl StoppedServers {
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::Span;
-
     use super::*;
     use crate::action::CrashTrigger;
     use crate::action::tests::{on, servers, wait_ms};
-    use crate::plan::Plan;
 
     fn recovery(faults: &[Action]) -> String {
         let window: Vec<_> = faults.iter().cloned().map(PlanLine::fault).collect();
-        Plan::from_iter(recovery_lines(&window, false)).to_string()
+        Plan::from_iter(Plan::default().recovery_of(&window, false)).to_string()
     }
 
     #[test]
@@ -99,5 +191,13 @@ mod tests {
         assert_eq!(recovery(&[doom(), on(Restart, 1)]), "crash all off\nrestart all\n");
         assert_eq!(recovery(&[on(Kill, 1), on(RestartWithoutWait, 1)]), "restart all\n");
         assert_eq!(recovery(&[doom(), wait_ms(1), on(CancelCrash, 1)]), "restart all\n");
+        let failing = || disk(DiskFault::Fail(DiskAccess::Writes));
+        assert_eq!(recovery(&[failing(), on(Kill, 1), on(Restart, 1)]), "disk all heal\nkill s1\nrestart all\n");
+        assert_eq!(recovery(&[failing(), disk(DiskFault::Heal), on(Kill, 1), on(Restart, 1)]), "");
+        let jump = |offset| Clock(NodeName::server(1), ClockFault::Jump { offset }).into();
+        assert_eq!(
+            recovery(&[jump(Offset::Back(Span::seconds(5))), jump(Offset::Ahead(Span::seconds(2)))]),
+            "clock s1 jump +3s\n"
+        );
     }
 }

@@ -13,7 +13,6 @@ use splitbrain_script::{Nested, Phase};
 use splitbrain_sim::experiment::{FaultMark, Statement};
 
 use crate::action::{Action, total_wait};
-use crate::plan::recovery::recovery_lines;
 use crate::plan::{Origin, Plan, PlanLine, is_check, is_exec};
 
 /// How long faults last if the script does not say.
@@ -102,7 +101,7 @@ impl Plan {
                 }
             }
         }
-        Self { lines, windows }
+        Self { lines, windows, recovery: None }
     }
 
     fn unmarked_window(&self) -> FaultWindow {
@@ -120,6 +119,21 @@ impl Plan {
 
     pub(crate) fn has_periods(&self) -> bool {
         self.windows[0].kind == WindowKind::Period
+    }
+
+    /// Returns whether one workload runs during all windows, so that a search can set its rate and probe with it.
+    pub(crate) fn has_steered_workload(&self) -> bool {
+        let end = self.windows.iter().flat_map(|window| &window.slots).last().map_or(0, |slot| slot.position);
+        let ends_workload = |line: &PlanLine| line.statement().is_some_and(|it| it.action.facts().ends_workload);
+        let begin = self.lines[..end].iter().rposition(|line| line.action.workload_time().is_some());
+        begin.is_some_and(|begin| {
+            begin < self.first_slot().position && !self.lines[begin..end].iter().any(ends_workload)
+        })
+    }
+
+    /// Returns whether nothing follows the faults of a workload, so that no user line depends on how long they take.
+    pub(crate) fn ends_with_workload(&self) -> bool {
+        self.windows[0].kind == WindowKind::Workload && self.first_slot().position == self.lines.len()
     }
 
     pub(crate) fn first_slot(&self) -> FaultSlot {
@@ -174,7 +188,7 @@ impl Plan {
             // A user's script may inject network faults too, which the schedule has healed.
             let resets_network = self.generated_workload().is_none()
                 || lines[begin..].iter().any(|line| matches!(line.action, Action::Link(_)));
-            lines.extend(recovery_lines(&lines[begin..], resets_network));
+            lines.extend(self.recovery_of(&lines[begin..], resets_network));
         }
         lines.extend_from_slice(&self.lines[next..]);
         lines.into_iter().collect()

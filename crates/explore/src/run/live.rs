@@ -3,6 +3,7 @@
 //! Timeouts are fixed when nodes start. Delays of links and disks that add up to more than 50 ms must therefore be
 //! [announced](LiveRun::announce), or the script does not repeat the run.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use splitbrain_core::base::Span;
@@ -54,6 +55,10 @@ pub struct LiveRun {
     pub(crate) early_judgments: u64,
     /// Whether the servers of a program could lose power, if the search asked for that.
     pub(crate) supports_power_loss: bool,
+    /// Whether all servers run under the supervisor, in virtual time.
+    pub(crate) is_supervised: bool,
+    /// What the generator has done, for the tally.
+    pub(super) events: BTreeMap<String, u64>,
 }
 
 impl LiveRun {
@@ -66,6 +71,8 @@ impl LiveRun {
             may_flood: false,
             early_judgments: 0,
             supports_power_loss: false,
+            is_supervised: false,
+            events: BTreeMap::new(),
         }
     }
 
@@ -73,6 +80,11 @@ impl LiveRun {
     #[must_use]
     pub fn cluster(&self) -> &SimulatedCluster {
         self.runner.cluster()
+    }
+
+    /// Counts something that the generator has done.
+    pub fn count(&mut self, name: &str) {
+        *self.events.entry(name.to_owned()).or_default() += 1;
     }
 
     /// Tells the run, before its first action, of actions that will be executed. A `verify` must be among them if there

@@ -85,6 +85,8 @@ pub struct ScheduleOutcome {
     pub uses_wall_clock: bool,
     /// Whether `--faults power` applies to the servers of a program.
     pub supports_power_loss: bool,
+    /// Whether the servers of a program run under the supervisor, in virtual time.
+    pub is_supervised: bool,
     /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
     /// was the cause.
     pub is_supervised_timeout: bool,
@@ -143,7 +145,9 @@ impl RunConfig {
         }
         let mut run = LiveRun::new(runner, protocol);
         let end = catching_panics(protocol, || driver(&mut run));
-        let LiveRun { mut runner, plan, early_judgments, supports_power_loss, may_flood, .. } = run;
+        let LiveRun {
+            mut runner, plan, early_judgments, supports_power_loss, is_supervised, events, may_flood, ..
+        } = run;
         let mut is_supervised_timeout = false;
         let mut finish = |end| {
             let result = match end {
@@ -174,7 +178,7 @@ impl RunConfig {
         let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
         let assertions =
             assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
-        let tally = Tally { checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
+        let tally = Tally { events, checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
         ScheduleOutcome {
             plan,
             failure,
@@ -183,6 +187,7 @@ impl RunConfig {
             gaps,
             uses_wall_clock,
             supports_power_loss,
+            is_supervised,
             is_supervised_timeout,
             ..ScheduleOutcome::default()
         }

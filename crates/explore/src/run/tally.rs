@@ -66,6 +66,16 @@ pub struct TypeTally {
 }
 
 impl Tally {
+    /// Adds the counts of another run of the same schedule.
+    pub fn add_run(&mut self, other: &Self) {
+        let unjudged = self.unjudged.min(other.unjudged);
+        self.add(other);
+        self.unjudged = unjudged;
+        for schedules in self.checks.values_mut().chain(self.assertions.values_mut().map(|it| &mut it.schedules)) {
+            *schedules = (*schedules).min(1);
+        }
+    }
+
     /// Adds the counts of other schedules.
     pub fn add(&mut self, other: &Self) {
         for (name, counts) in &other.messages {

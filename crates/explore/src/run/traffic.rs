@@ -158,7 +158,7 @@ impl TrafficObserver {
     pub(crate) fn count_into(&self, tally: &mut Tally) {
         let notes = self.0.borrow();
         tally.messages = notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect();
-        tally.events = notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+        tally.events.extend(notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)));
     }
 }
 
@@ -166,6 +166,7 @@ impl Observer for TrafficObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
         notes.has_fault |= is_effect_of_fault(event);
+        notes.has_fault |= matches!(event, Event::Node(_, NodeEvent::DiskCall(call)) if call.fault.is_some());
         notes.has_disk_call |= matches!(event, Event::Node(_, NodeEvent::DiskCall(_)));
         match event {
             Event::Node(node, event) => notes.note_node(header.at, *node, event),

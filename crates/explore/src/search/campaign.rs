@@ -17,18 +17,22 @@ use crate::run::tally::Tally;
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
 use crate::search::coverage::Coverage;
 use crate::search::processes::{ProgramRunner, is_same_on_processes};
+use crate::search::program::ProgramSearch;
 use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart, kills_program};
 use crate::search::saving::file_name;
 use crate::search::{ScheduleRunner, Search, search};
 use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
 
+/// The real time that shrinking episodes may take by default. Other schedules have few attempts.
+const SHRINK_SECONDS: u64 = 120;
+
 /// The servers that a search tests.
 pub enum SearchSubject {
     /// A built-in protocol, in memory.
     Protocol(ServersUnderTest),
     /// A user's program, as processes.
-    Program(ProgramSchedule),
+    Program(Box<ProgramSearch>),
 }
 
 /// A search, and how it is run.
@@ -119,17 +123,17 @@ impl Campaign<'_> {
     }
 
     fn schedule_runner(&self, worker: usize) -> ScheduleRunner<'_> {
-        let schedule = match self.subject {
+        let search = match self.subject {
             SearchSubject::Protocol(servers) => {
                 return Box::new(|seed| draw_schedule(seed, *servers, self.interruption, &|_| None));
             }
-            SearchSubject::Program(schedule) => schedule,
+            SearchSubject::Program(search) => search,
         };
         match self.new_processes() {
             Ok((directory, processes)) => {
                 let processes = if self.jobs > 1 { processes.for_worker(worker) } else { processes };
                 let runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
-                Box::new(move |seed| runner.draw(schedule, seed))
+                Box::new(move |seed| search.run_seed(&runner, seed))
             }
             Err(error) => {
                 let outcome = ScheduleOutcome::from(error);
@@ -163,7 +167,7 @@ impl Campaign<'_> {
                 self.confirm_on_processes(&found, *servers);
                 (file_name(*servers, &found.failure.kind, seed), servers.bug.map(|bug| bug.name))
             }
-            SearchSubject::Program(schedule) => (format!("{}-{seed}.txt", schedule.name()), None),
+            SearchSubject::Program(search) => (format!("{}-{seed}.txt", search.schedule.name()), None),
         };
         let kills_program = kills_program(&found.plan);
         let mut reported = ReportedSchedule { repeated, kills_program, ..ReportedSchedule::new(found.into(), plant) };
@@ -187,10 +191,10 @@ impl Campaign<'_> {
                 });
                 Ok((shorter, None))
             }
-            (_, SearchSubject::Program(schedule)) => {
-                self.check_startup(&found, schedule)?;
+            (_, SearchSubject::Program(search)) => {
+                self.check_startup(&found, &search.schedule)?;
                 (self.notify)(CampaignEvent::Shrinking(&found));
-                Ok(self.shrink_for_program(&found, schedule)?)
+                Ok(self.shrink_for_program(&found, search)?)
             }
         }
     }
@@ -211,10 +215,14 @@ impl Campaign<'_> {
     fn shrink_for_program(
         &self,
         found: &Counterexample,
-        schedule: &ProgramSchedule,
+        search: &ProgramSearch,
     ) -> Result<(Counterexample, Option<FailureCount>), SystemError> {
+        let schedule = &search.schedule;
         let on_attempt = || (self.notify)(CampaignEvent::Attempt);
         if found.uses_wall_clock {
+            if search.shrink_limit.is_some() {
+                self.warn("--shrink-limit has no effect in real time; use --wall-limit".to_owned());
+            }
             let (shorter, count) = found.repeated(schedule, &|plan| {
                 on_attempt();
                 // The attempts run in parallel, so each needs a runner of its own.
@@ -223,7 +231,11 @@ impl Campaign<'_> {
             });
             return Ok((shorter, Some(count)));
         }
-        let shorter = self.program_runner()?.shrink(found, schedule, &on_attempt);
+        let limit = search.shrink_limit.or(found.plan.recovery.is_some().then_some(SHRINK_SECONDS));
+        let (shorter, is_cut_short) = self.program_runner()?.shrink(found, schedule, limit, &on_attempt);
+        if is_cut_short {
+            self.warn(format!("the script for seed {} is not fully shrunk; raise --shrink-limit", found.seed));
+        }
         if shorter.is_none() && !self.is_over() {
             let (seed, may_be_timeout) = (found.seed, found.failure.cause == FailureCause::NodeFault);
             let other = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };

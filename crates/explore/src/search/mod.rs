@@ -7,6 +7,8 @@ pub mod coverage;
 #[cfg(feature = "processes")]
 pub mod processes;
 #[cfg(feature = "processes")]
+pub mod program;
+#[cfg(feature = "processes")]
 pub mod report;
 #[cfg(feature = "processes")]
 pub mod saving;

@@ -1,7 +1,8 @@
 //! Executes schedules and scripts with servers as processes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::time::{Duration, Instant};
 
 use splitbrain_core::base::{Span, SystemError};
 use splitbrain_core::fault::StallCommand;
@@ -60,7 +61,7 @@ impl ProgramRunner {
     /// the result is that of a second run, in which the server must be ready only after the faults.
     pub fn draw(&self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
         let draw = |line: Option<usize>| {
-            self.confirm_on_new_processes(&|run| {
+            self.confirm_on_new_processes(&mut |run| {
                 run.draw(&|run, traffic| schedule.drive(run, seed, traffic, line), None)
             })
         };
@@ -73,22 +74,31 @@ impl ProgramRunner {
 
     /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
     pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
-        self.confirm_on_new_processes(&|run| replay(run, plan, tail, Vec::new())).failure
+        self.confirm_on_new_processes(&mut |run| replay(run, plan, tail, Vec::new())).failure
     }
 
-    /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
+    /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again. Also
+    /// returns whether the limit has ended the shrinking.
     pub fn shrink(
         &self,
         found: &Counterexample,
         schedule: &ProgramSchedule,
+        limit_seconds: Option<u64>,
         on_attempt: &dyn Fn(),
-    ) -> Option<Counterexample> {
+    ) -> (Option<Counterexample>, bool) {
+        let (begin, has_failed, is_cut_short) = (Instant::now(), Cell::new(false), Cell::new(false));
         let run = |plan: &Plan, tail| {
+            if has_failed.get() && limit_seconds.is_some_and(|limit| begin.elapsed() >= Duration::from_secs(limit)) {
+                is_cut_short.set(true);
+                return None;
+            }
             on_attempt();
             // A plan that merely isolates a restarted server would still fail after the bug is fixed.
-            self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())
+            let failure = self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())?;
+            has_failed.set(true);
+            Some(failure)
         };
-        found.shrunk_for_program(schedule, &run, &|plan, tail| self.random_stalls(plan, tail))
+        (found.shrunk_for_program(schedule, &run, &|plan, tail| self.random_stalls(plan, tail)), is_cut_short.get())
     }
 
     /// Executes a plan, as [`Self::run`] does, and returns its random stalls.
@@ -102,11 +112,14 @@ impl ProgramRunner {
     }
 
     /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.
-    fn confirm_on_new_processes(&self, execute: &dyn Fn(RunConfig) -> ScheduleOutcome) -> ScheduleOutcome {
+    pub(super) fn confirm_on_new_processes(
+        &self,
+        execute: &mut dyn FnMut(RunConfig) -> ScheduleOutcome,
+    ) -> ScheduleOutcome {
         if self.interruption.early_end().is_some() {
             return ScheduleOutcome::default();
         }
-        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, &mut *execute);
         // The processes of a program that supports being reset are used for several runs. If it has kept
         // something from an earlier run, the failure would not be one of this schedule.
         if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
@@ -146,9 +159,6 @@ impl Observer for StallRecorder {
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -161,7 +171,7 @@ mod tests {
             [(true, 1, (false, 2)), (true, 9, (true, 2)), (false, 1, (true, 1))]
         {
             let runs = Cell::new(0);
-            let outcome = runner.confirm_on_new_processes(&|_| {
+            let outcome = runner.confirm_on_new_processes(&mut |_| {
                 runs.set(runs.get() + 1);
                 let flaw = RunFailure::new(FailureCause::NodeFault, "timeout", String::new());
                 let failure = (runs.get() <= failing_runs).then_some(flaw);

@@ -129,7 +129,9 @@ impl ReportedSchedule {
 
 /// Compares names, because a plan that is read from a stored report has only user lines.
 pub(super) fn kills_program(plan: &Plan) -> bool {
-    plan.lines.iter().any(PlanLine::is_run) && plan.actions().any(|action| action.command() == "kill")
+    let has = |command| plan.actions().any(|action| action.command() == command);
+    // The hint is about lost state, and most findings of episodes have a `kill` for other reasons.
+    plan.lines.iter().any(PlanLine::is_run) && has("kill") && !has("probe")
 }
 
 /// The search that a report is about.

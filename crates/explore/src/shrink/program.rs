@@ -5,7 +5,6 @@ use splitbrain_core::fault::{DiskFault, StallCommand};
 
 use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wait};
 use crate::nemesis::program::{ProgramSchedule, TAILS};
-use crate::nemesis::table::POWER;
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
 use crate::plan::{Origin, Plan};
 use crate::run::failure::RunFailure;
@@ -16,6 +15,8 @@ use crate::shrink::{Attempts, Counterexample, Rerun};
 
 /// How many shorter plans are tried at most.
 const MAX_ATTEMPTS: usize = 80;
+/// Episodes have more lines, and a limit of real time.
+const MAX_EPISODE_ATTEMPTS: usize = 400;
 
 impl Counterexample {
     /// Returns the shortest plan for a program that was found to fail in the same way, or `None` if the plan does not
@@ -30,15 +31,20 @@ impl Counterexample {
     ) -> Option<Self> {
         let whole = self.completed(schedule).plan;
         // An impossible response shows long before the run ends.
-        let mut tails = TAILS.into_iter().map(Some).chain([None]);
+        let tails = if self.plan.recovery.is_some() { &TAILS[..1] } else { &TAILS };
+        let mut tails = tails.iter().copied().map(Some).chain([None]);
         let (tail, failure) = tails.find_map(|tail| Some((tail, run(&whole, tail)?)))?;
         let (found, run_to_tail) = (Self { failure, ..self.clone() }, |plan: &Plan| run(plan, tail));
         let shorter = if whole.has_random_stalls() {
             found.shrink_with_stalls(schedule, &run_to_tail, &|plan| stalls_of(plan, tail))
         } else {
-            found.shrink_faults(schedule, &schedule.plan, found.budget(MAX_ATTEMPTS), &run_to_tail)
+            found.shrink_faults(schedule, &schedule.plan, found.program_budget(), &run_to_tail)
         };
         Some(Self { failure: run(&shorter.plan, None).unwrap_or(shorter.failure), ..shorter })
+    }
+
+    fn program_budget(&self) -> usize {
+        self.budget(if self.plan.recovery.is_some() { MAX_EPISODE_ATTEMPTS } else { MAX_ATTEMPTS })
     }
 
     /// Shrinks the faults, and then names the stalls that the failure needs.
@@ -48,7 +54,7 @@ impl Counterexample {
         run: &Rerun<'_>,
         stalls_of: &dyn Fn(&Plan) -> Vec<StallCommand>,
     ) -> Self {
-        let budget = self.budget(MAX_ATTEMPTS);
+        let budget = self.program_budget();
         let fails = |plan: &Plan| run(plan).is_some_and(|failure| failure.kind == self.failure.kind);
         let plain = self.shrink_faults(schedule, &schedule.plan, 0, run).plan;
         if !plain.has_random_stalls() && fails(&plain) {
@@ -87,10 +93,11 @@ impl Counterexample {
         if schedule.ends_at_start(&self.plan) {
             return self.clone();
         }
-        let (unfilled, attempts) = (unfilled.with_seed(self.seed), Attempts::new(&self.failure, run));
+        let unfilled = Plan { recovery: self.plan.recovery.clone(), ..unfilled.with_seed(self.seed) };
+        let attempts = Attempts::new(&self.failure, run);
         let mut faults = self.plan.faults();
         // A script has simulated disks only if a line uses them. This one is removed unless the failure needs them.
-        if schedule.kinds.contains(&POWER) && !faults.values().flatten().any(uses_disks) {
+        if schedule.kinds.needs_disks() && !faults.values().flatten().any(uses_disks) {
             let first = faults.entry(unfilled.first_slot().position).or_default();
             let index = if unfilled.has_periods() { 0 } else { first.len() };
             first.insert(index, ServerAction::Disk(SelectedNodes::All, DiskFault::Heal).into());
@@ -101,9 +108,10 @@ impl Counterexample {
             let load: Vec<_> = self.plan.actions().filter(|action| is_generated_load(action)).cloned().collect();
             let fill = |lines: &[Action]| fill_window(&unfilled, lines, schedule.cluster.has_packets);
             let faults: Vec<_> = faults.into_values().flatten().collect();
-            fill(&shrink_window(&load, &faults, budget, &|lines| attempts.fails(&fill(lines))))
+            let shrink = if unfilled.recovery.is_some() { shrink_episodes } else { shrink_window };
+            fill(&shrink(&load, &faults, budget, &|lines| attempts.fails(&fill(lines))))
         };
-        Self { failure: attempts.failure_of(&plan), plan, ..*self }
+        Self { failure: attempts.failure_of(&plan), plan: Plan { recovery: unfilled.recovery, ..plan }, ..*self }
     }
 }
 
@@ -112,8 +120,8 @@ fn is_restart(action: &Action) -> bool {
 }
 
 fn uses_disks(action: &Action) -> bool {
-    use ServerAction::{CancelCrash, Crash, CrashAt, Disk};
-    matches!(action, Action::Server(Crash(_) | CrashAt(..) | CancelCrash(_) | Disk(..)))
+    use ServerAction::{CancelCrash, Crash, CrashAt, Disk, FailFiles};
+    matches!(action, Action::Server(Crash(_) | CrashAt(..) | CancelCrash(_) | Disk(..) | FailFiles(..)))
 }
 
 /// Returns whether an action starts the servers or the workload for a user who has no script.
@@ -126,22 +134,89 @@ fn shrink_window(load: &[Action], faults: &[Action], budget: usize, fails: &dyn 
     let mut shrinker = Shrinker { items: [load, faults].concat(), fails, kept: load.len(), budget };
     shrinker.take_first_failing(single_faults(faults).iter().map(|single| [load, single].concat()));
     // With fewer servers and requests all further runs are faster.
-    shrinker.simplify_lines_before(load.len());
+    shrinker.simplify_lines_in(0..load.len());
     shrinker.repeat_steps(&[Shrinker::drop_lines, Shrinker::simplify_lines]);
     shrinker.items
 }
 
-/// Returns the plan for the lines of [`shrink_window`]. A generated workload ends [`RECOVERY_TIME`] after the faults.
-fn fill_window(unfilled: &Plan, lines: &[Action], has_packets: bool) -> Plan {
-    let (mut plan, slot, mut faults) = (unfilled.clone(), unfilled.first_slot(), Vec::new());
-    for action in lines {
-        match (action, faults.last_mut()) {
-            _ if is_generated_load(action) => plan.replace_setup(action),
-            (Action::Wait(more), Some(Action::Wait(time))) => *time = *time + *more,
-            _ => faults.push(action.clone()),
+/// Shrinks episodes. The cluster and the first `probe` stay, because without them even a correct system may not serve.
+fn shrink_episodes(
+    load: &[Action],
+    faults: &[Action],
+    budget: usize,
+    fails: &dyn Fn(&[Action]) -> bool,
+) -> Vec<Action> {
+    let items = [load, &merged(faults)].concat();
+    let kept = items.iter().position(is_probe).map_or(load.len(), |probe| probe + 1);
+    let mut shrinker = Shrinker { items, fails, kept, budget };
+    shrinker.repeat_steps(&[
+        Shrinker::drop_beginning,
+        Shrinker::drop_faults,
+        Shrinker::drop_lines,
+        Shrinker::simplify_faults,
+    ]);
+    shrinker.items
+}
+
+fn is_probe(action: &Action) -> bool {
+    matches!(action, Action::Probe(..))
+}
+
+impl Shrinker<'_, Action> {
+    /// Keeps as few of the last lines as it can. A run ends soon after its failure, so earlier episodes rarely matter.
+    fn drop_beginning(&mut self) {
+        let items = merged(&self.items);
+        let (head, rest) = items.split_at(self.kept);
+        let mut starts = Vec::new();
+        for start in (1..rest.len()).rev().filter(|start| matches!(rest[*start], Action::Load(_))) {
+            if starts.last().is_none_or(|last| (rest.len() - start) * 3 > (rest.len() - last) * 4) {
+                starts.push(start);
+            }
+        }
+        self.items.clone_from(&items);
+        self.take_first_failing(starts.into_iter().map(|start| [head, &rest[start..]].concat()));
+    }
+
+    /// Removes faults, but leaves waits and loads, so that the other faults keep their times.
+    fn drop_faults(&mut self) {
+        let mut size = self.items.len() - self.kept;
+        while size > 2 {
+            for range in self.ranges(self.items.len(), size) {
+                let mut rest = self.items[range.clone()].to_vec();
+                rest.retain(|action| matches!(action, Action::Wait(_) | Action::Load(_)));
+                self.replace(range, &rest);
+            }
+            size /= 2;
         }
     }
-    if let Some(workload) = plan.generated_workload().cloned() {
+
+    fn simplify_faults(&mut self) {
+        self.simplify_lines_in(self.kept..self.items.len());
+    }
+}
+
+/// Joins consecutive waits.
+fn merged(lines: &[Action]) -> Vec<Action> {
+    let mut merged = Vec::new();
+    for action in lines {
+        match (action, merged.last_mut()) {
+            (Action::Wait(more), Some(Action::Wait(time))) => *time = *time + *more,
+            _ => merged.push(action.clone()),
+        }
+    }
+    merged
+}
+
+/// Returns the plan for the lines of [`shrink_window`]. A generated workload ends [`RECOVERY_TIME`] after the faults.
+fn fill_window(unfilled: &Plan, lines: &[Action], has_packets: bool) -> Plan {
+    let (mut plan, slot) = (unfilled.clone(), unfilled.first_slot());
+    let (load, faults): (Vec<_>, Vec<_>) = merged(lines).into_iter().partition(is_generated_load);
+    for action in &load {
+        plan.replace_setup(action);
+    }
+    if let Some(workload) = plan.generated_workload().cloned()
+        && plan.recovery.is_none()
+    {
         // A program that uses TCP gets a second for each start.
         let restarts = if has_packets { faults.iter().filter(|fault| is_restart(fault)).count() } else { 0 };
         let fault_time = total_wait(&faults).unwrap_or_default() + Span::seconds(restarts as u64);
@@ -174,9 +249,11 @@ impl ShrinkableLine for TimedFault {
 
 fn shrink_periods(unfilled: &Plan, faults: &SlotFaults, budget: usize, attempts: &Attempts<'_>) -> Plan {
     let fails = |faults: &[TimedFault]| attempts.fails(&unfilled.with_faults(&with_waits(faults)));
-    let mut shrinker = Shrinker { items: with_offsets(unfilled, faults), fails: &fails, kept: 0, budget };
+    let items = with_offsets(unfilled, faults);
+    let kept = items.iter().position(|fault| is_probe(&fault.action)).map_or(0, |probe| probe + 1);
+    let mut shrinker = Shrinker { items, fails: &fails, kept, budget };
     // The script may fail without any injected fault.
-    shrinker.take_first_failing([Vec::new()]);
+    shrinker.take_first_failing([shrinker.items[..kept].to_vec()]);
     shrinker.repeat_steps(&[Shrinker::drop_lines, Shrinker::simplify_lines, Shrinker::move_earlier]);
     unfilled.with_faults(&with_waits(&shrinker.items))
 }
@@ -235,7 +312,7 @@ mod tests {
     use crate::action::LinkAction::{Cut, Mend};
     use crate::action::script_of;
     use crate::action::tests::{between, on, wait_ms};
-    use crate::nemesis::table::FaultKinds;
+    use crate::nemesis::table::{FaultKinds, POWER};
     use crate::run::failure::FailureCause;
     use crate::run::live::parse_schedule;
 

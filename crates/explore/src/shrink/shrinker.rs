@@ -108,11 +108,11 @@ impl<L: ShrinkableLine> Shrinker<'_, L> {
     }
 
     pub fn simplify_lines(&mut self) {
-        self.simplify_lines_before(self.items.len());
+        self.simplify_lines_in(0..self.items.len());
     }
 
-    pub fn simplify_lines_before(&mut self, end: usize) {
-        for at in (0..end).rev() {
+    pub fn simplify_lines_in(&mut self, range: Range<usize>) {
+        for at in range.rev() {
             let lines = self.items.clone();
             self.take_first_failing(simpler_actions(lines[at].action()).into_iter().map(|actions| {
                 let new: Vec<_> = actions.into_iter().map(|action| lines[at].with_action(action)).collect();

@@ -97,7 +97,7 @@ fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
             let less_jitter = jitter.iter().copied().flat_map(shorter).map(|jitter| with(*delay, Some(jitter)));
             shorter(*delay).map(|delay| with(delay, *jitter)).chain(less_jitter).collect()
         }
-        Loss { .. } | Reset => Vec::new(),
+        Loss { .. } | Rate { .. } | Reset => Vec::new(),
     }
 }
 
@@ -122,7 +122,7 @@ fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
         Disk(servers, DiskFault::Slow { by }) => {
             shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect()
         }
-        Disk(..) | Nominate(_) | Clock(..) => Vec::new(),
+        Disk(..) | FailFiles(..) | Nominate(_) | Clock(..) | Stop { .. } | RestartWithin(_) => Vec::new(),
     }
 }
 

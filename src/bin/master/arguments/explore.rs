@@ -4,8 +4,8 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, Subcommand};
-use splitbrain_core::base::{Shard, limits, whole_number};
+use clap::{ArgGroup, Args, Subcommand};
+use splitbrain_core::base::{Shard, Span, limits, whole_number};
 use splitbrain_core::gateway::GATEWAYS;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{FaultKind, FaultKinds, SeedRange, ServersUnderTest};
@@ -16,10 +16,11 @@ use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, tim
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(group = ArgGroup::new("program").args(["run", "script"]).multiple(true))]
 #[command(after_help = "Examples:
   master explore --protocol raft --seeds 1..20000
   master explore --run 'python3 kv.py' --workload lin-kv --seeds 1..50
-  master explore --script mine.txt            inject faults into your script
+  master explore --script mine.txt --faults survivable
   master explore --plant raft-forgets-votes   search for a deliberate bug
   master explore --seeds 1..9999 --shard 2/3 --format json > results/2.json
   master explore merge results                merge the results of all shards
@@ -60,9 +61,20 @@ pub struct ExploreArguments {
     /// Number of servers to start with the --run command [default: 3].
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
-    /// Client workload to run against the servers that --run starts [default: lin-kv].
+    /// Client workload to run against the servers that --run starts [default: register with `survivable` and
+    /// the other faults that need the supervisor, otherwise lin-kv].
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = workloads())]
     pub workload: Option<String>,
+    /// Virtual time within which the workload's reads and writes must succeed again after the faults [default: 120s plus
+    /// ten times the measured startup and failover, and at least 180s].
+    #[arg(long, value_name = "TIME", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], value_parser = positive_time)]
+    pub recovery_limit: Option<Span>,
+    /// Also require a majority of the servers to serve the workload while the others stay dead or cut off.
+    #[arg(long, requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
+    pub majority_serves: bool,
+    /// Maximum real time, in seconds, for shrinking one failure of --run or --script [default: 120 for episodes].
+    #[arg(long, value_name = "SECONDS", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=u64::MAX))]
+    pub shrink_limit: Option<u64>,
     /// Clock mode (for tests).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
     pub time: TimeMode,
@@ -112,7 +124,8 @@ pub struct ExploreArguments {
 impl ExploreArguments {
     /// Returns the number of servers and the workload for the program of `--run`.
     pub fn servers_and_workload(&self) -> (u64, &str) {
-        (self.servers.unwrap_or(3), self.workload.as_deref().unwrap_or("lin-kv"))
+        let usual = if FaultKinds::of(&self.faults).needs_episodes() { "register" } else { "lin-kv" };
+        (self.servers.unwrap_or(3), self.workload.as_deref().unwrap_or(usual))
     }
 
     /// Returns the shortest value of `--faults` with the same meaning, or `None` for the default.
@@ -132,6 +145,11 @@ impl ExploreArguments {
     pub fn jobs(&self) -> usize {
         self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
     }
+}
+
+fn positive_time(text: &str) -> Result<Span, String> {
+    let time = text.parse().ok().filter(|time| (Span(1)..=Span::seconds(86_400)).contains(time));
+    time.ok_or_else(|| "expected a time above 0 and up to 86400s, such as 30s or 500ms".to_owned())
 }
 
 fn faults_help() -> String {

@@ -1,0 +1,233 @@
+//! Executes a plan, fills its fault windows with episodes, and checks liveness after them.
+
+use splitbrain_core::base::{Draw, Rng, Span};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_sim::experiment::ServiceGoal;
+
+use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
+use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
+use crate::episodes::landmarks::{Landmark, LandmarkObserver};
+use crate::episodes::stage::{Halt, LoadRates, MILLISECOND, Stage};
+use crate::episodes::{Episodes, faults};
+use crate::nemesis::program::ProgramSchedule;
+use crate::nemesis::table::{DISKS, PROCESSES};
+use crate::plan::Plan;
+use crate::plan::recovery::EpisodeRecovery;
+use crate::plan::windows::{FaultWindow, WindowKind};
+use crate::run::live::{LiveRun, RunEnd};
+use crate::run::traffic::TrafficObserver;
+
+/// The number of episodes in a window whose time the script does not set.
+const EPISODES: u64 = 5;
+const NO_LIVENESS: &str = "liveness was not checked, because reads and writes did not succeed even without faults";
+
+/// What the servers must do besides passing the checks of their script.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Liveness {
+    /// The time within which they must serve again. `None` derives it from the calibration.
+    pub limit: Option<Span>,
+    /// Whether a majority must serve while the other servers stay faulty.
+    pub of_majority: bool,
+}
+
+/// One run of episodes.
+pub struct EpisodeRun<'e> {
+    pub schedule: &'e ProgramSchedule,
+    pub calibration: &'e Calibration,
+    pub liveness: Liveness,
+    pub seed: u64,
+    /// A landmark of an earlier run of the seed. This run is the same until then, and gets a fault there.
+    pub landmark: Option<Landmark>,
+    pub observer: LandmarkObserver,
+}
+
+/// Executes the calibration run. Its seed is fixed, so that all shards measure the same.
+pub fn calibrate(schedule: &ProgramSchedule, run: &mut LiveRun, calibration: &mut Calibration) -> Result<(), RunEnd> {
+    schedule.begin(run, &with_workload(schedule, schedule.plan.with_seed(1), 1, 4))?;
+    calibration.measure(run, &schedule.cluster.servers)?;
+    Err(RunEnd::Abandoned)
+}
+
+/// Sets the pace of a generated workload. It needs no time of its own, because `load` keeps it running.
+fn with_workload(schedule: &ProgramSchedule, mut plan: Plan, rate: u32, clients_per_server: u32) -> Plan {
+    if let Some(workload) = plan.generated_workload().cloned() {
+        let clients = Some(schedule.cluster.servers.len() as u32 * clients_per_server);
+        plan.replace_setup(&Action::Workload(WorkloadSetup { rate, clients, time: MILLISECOND, ..workload }));
+    }
+    plan
+}
+
+impl EpisodeRun<'_> {
+    /// Executes the schedule.
+    pub fn drive(&self, run: &mut LiveRun, traffic: TrafficObserver) -> Result<(), RunEnd> {
+        let (schedule, mut rng) = (self.schedule, Rng::new(Draw::of(self.seed).named("episodes")));
+        let mut plan =
+            with_workload(schedule, schedule.plan_for_seed(self.seed), rng.one_of(&[150, 500]), rng.one_of(&[3, 3, 8]));
+        plan.recovery = Some(self.recovery(&mut rng));
+        run.plan.recovery.clone_from(&plan.recovery);
+        let may_fail_reads = schedule.kinds.contains(&DISKS) && rng.one_in(2);
+        if may_fail_reads {
+            run.runner.expect_disk_faults(true);
+        }
+        schedule.begin(run, &plan)?;
+        if self.calibration.goal.is_none() && plan.has_steered_workload() {
+            let impact = if self.liveness == Liveness::default() { Impact::Warning } else { Impact::Undecided };
+            run.runner.report_gaps([Gap::new(GapKind::Other, impact, NO_LIVENESS)])?;
+        }
+        let mut stage = Stage {
+            run,
+            plan: &plan,
+            shape: &schedule.cluster,
+            kinds: &schedule.kinds,
+            idle_requests: rng.weighted(&[(7, 10), (1, 128)]),
+            rng,
+            traffic,
+            landmarks: self.observer.clone(),
+            scale: Span::seconds(1),
+            startup: self.calibration.startup,
+            latency: MILLISECOND,
+            goal: self.goal(),
+            load: None,
+            may_fail_reads,
+            slots: Vec::new(),
+            awaited_landmark: self.landmark,
+            active: Vec::new(),
+            hit: Vec::new(),
+            with_failed_syncs: Vec::new(),
+        };
+        let mut next = plan.first_slot().position;
+        for window in &plan.windows {
+            stage.run.perform_lines(&plan.lines[next..window.slots[0].position])?;
+            next = window.slots[window.slots.len() - 1].position;
+            let begin = stage.run.plan.lines.len();
+            if let Err(Halt::Run(end)) = self.fill(&mut stage, window) {
+                return Err(end);
+            }
+            self.observer.set_in_window(false);
+            stage.active.clear();
+            stage.hit.clear();
+            stage.run.perform_lines(&plan.recovery_of(&stage.run.plan.lines[begin..], true))?;
+        }
+        stage.run.perform_lines(&plan.lines[next..])
+    }
+
+    /// Returns what the servers must serve. User lines between the faults may take some of them away.
+    fn goal(&self) -> Option<ServiceGoal> {
+        let has_user_lines = self.schedule.plan.windows.iter().flat_map(|window| &window.slots).count() > 1;
+        self.calibration.goal.clone().map(|goal| if has_user_lines { ServiceGoal::default() } else { goal })
+    }
+
+    /// Returns what ends each window of the schedule.
+    fn recovery(&self, rng: &mut Rng) -> EpisodeRecovery {
+        let limit = self.liveness.limit.unwrap_or_else(|| self.calibration.recovery_limit());
+        let Some(goal) = self.goal() else { return EpisodeRecovery { limit, checks: Vec::new() } };
+        let mut checks = vec![Action::Probe(goal, limit)];
+        if self.liveness.of_majority {
+            let (mut minority, mut majority) = (Vec::new(), self.schedule.cluster.servers.clone());
+            while minority.len() + 2 < majority.len() {
+                minority.push(majority.remove(rng.index(majority.len())));
+            }
+            let kinds = &self.schedule.kinds;
+            let (fault, heal) = if kinds.contains(&PROCESSES) && rng.one_in(2) {
+                (ServerAction::Kill(minority.into()).into(), ServerAction::RestartWithin(limit).into())
+            } else {
+                (LinkAction::Cut(SelectedLinks::both_ways(minority, majority.clone())).into(), Action::RESET_NETWORK)
+            };
+            majority.retain(|server| self.calibration.addressed.contains(server));
+            if !majority.is_empty() {
+                let probe = Action::Probe(ServiceGoal { servers: Some(majority), each: None }, limit);
+                // Replicas may need time to catch up before they can stand in.
+                let rest = Action::Wait(self.calibration.failover.unwrap_or(Span::seconds(1)).times(5));
+                checks.extend([rest, fault, probe, heal, checks[0].clone()]);
+            }
+        }
+        EpisodeRecovery { limit, checks }
+    }
+
+    /// Runs the episodes of a window.
+    fn fill(&self, stage: &mut Stage<'_>, window: &FaultWindow) -> Result<(), Halt> {
+        stage.slots = if window.kind == WindowKind::Workload { Vec::new() } else { window.slots.clone() };
+        stage.latency = MILLISECOND;
+        stage.scale = match (self.calibration.failover, stage.time_left()) {
+            (Some(failover), None) => failover,
+            (Some(failover), Some(time)) => failover.min(Span(time.0 / 3)),
+            (None, Some(time)) => stage.draw_time(Span(time.0 / 40), Span(time.0 / 5)),
+            (None, None) => stage.draw_time(Span::milliseconds(200), Span::seconds(3)),
+        }
+        .max(Span::milliseconds(10));
+        if let Some(workload) = stage.run.runner.workload()
+            && stage.plan.has_steered_workload()
+        {
+            stage.load = Some(LoadRates { busy: workload.pace.rate, current: None }).filter(|load| load.busy > 0);
+            stage.idle(Span(0))?;
+        }
+        // A system need not survive faults before it has formed.
+        if let Some(goal) = self.goal()
+            && window.slots[0].position == stage.plan.first_slot().position
+        {
+            stage.perform(Action::Probe(goal, STARTUP_LIMIT.max(self.calibration.recovery_limit())))?;
+        }
+        self.observer.set_in_window(true);
+        faults::draw_environment(stage)?;
+        // Seeds favor different faults.
+        let mut faults = faults::selected(stage);
+        for (weight, _) in &mut faults {
+            *weight *= stage.rng.one_of(&[16, 32, 64]);
+        }
+        if faults.is_empty() {
+            // The run warns that it had no fault.
+            stage.awaited_landmark = None;
+            stage.burst(100)?;
+            return stage.idle_to_end();
+        }
+        let mut episodes = Episodes { stage, faults };
+        match episodes.run_series(EPISODES) {
+            Err(Halt::Landmark(landmark)) => episodes.run_from(&landmark),
+            end => end,
+        }
+    }
+}
+
+impl Episodes<'_, '_> {
+    /// Runs episodes until the window is over, or else `count` of them. If the servers do not recover from one, no
+    /// further restart may cure them before the liveness check.
+    fn run_series(&mut self, count: u64) -> Result<(), Halt> {
+        let is_timed = self.stage.time_left().is_some();
+        let long_outage_at = self.stage.rng.below(if is_timed { 4 } else { 4 * EPISODES });
+        if is_timed && self.stage.rng.one_in(4) {
+            // Only this fault can meet what the last line has started.
+            let target = self.draw_target(None)?;
+            self.strike(target)?;
+            self.hold()?;
+            self.stage.heal_all()?;
+        }
+        for index in 0..if is_timed { u64::MAX } else { count } {
+            let has_recovered = if index == long_outage_at { self.run_long_outage()? } else { self.run_one()? };
+            if !has_recovered {
+                return self.stage.idle_to_end();
+            }
+        }
+        // No rest follows, so that the limit for the recovery counts from the end of a fault.
+        if self.stage.rng.one_in(2) { faults::restart_cluster(self.stage) } else { self.run_faults() }
+    }
+
+    /// Injects a fault at a landmark that is about to be reached, and then further ones that may show its damage.
+    fn run_from(&mut self, landmark: &Landmark) -> Result<(), Halt> {
+        let begin = self.stage.now();
+        self.stage.run.count("faults at rare events");
+        if !faults::crash_at_landmark(self.stage, landmark)? {
+            if self.stage.rng.below(4) > 0 {
+                self.stage.wait(MILLISECOND)?;
+            }
+            self.strike(landmark.server)?;
+        }
+        self.hold()?;
+        if self.stage.rng.one_in(2) {
+            self.strike_again(landmark.server)?;
+            self.hold()?;
+        }
+        self.stage.heal_all()?;
+        let has_recovered = self.stage.rest(self.stage.now() - begin)?;
+        if has_recovered { self.run_series(0) } else { self.stage.idle_to_end() }
+    }
+}

@@ -1,0 +1,146 @@
+//! Decides which runs make up the schedule of a seed for a user's program, and joins their outcomes.
+
+use std::sync::OnceLock;
+
+use splitbrain_core::base::log_target::SEARCH;
+use splitbrain_core::base::{Draw, Rng};
+use splitbrain_core::gap::GapKind;
+
+use crate::episodes::calibration::Calibration;
+use crate::episodes::landmarks::LandmarkObserver;
+use crate::episodes::schedule::{EpisodeRun, Liveness, calibrate};
+use crate::nemesis::program::ProgramSchedule;
+use crate::run::ScheduleOutcome;
+use crate::run::gaps::SearchGap;
+use crate::search::processes::ProgramRunner;
+
+/// In a search of episodes, one of this many seeds also has the rapid faults of the nemesis, which find other bugs.
+const RAPID_EVERY: u64 = 8;
+
+/// The search of a user's program.
+pub struct ProgramSearch {
+    /// What its schedules have in common.
+    pub schedule: ProgramSchedule,
+    /// The seconds of real time that shrinking one failure may take, if the user has set it.
+    pub(super) shrink_limit: Option<u64>,
+    liveness: Liveness,
+    /// Measured by the first thread that needs it.
+    calibration: OnceLock<Calibration>,
+}
+
+impl ProgramSearch {
+    /// Returns a search that has not begun.
+    ///
+    /// # Errors
+    /// The liveness that is asked for cannot be checked.
+    pub fn new(mut schedule: ProgramSchedule, liveness: Liveness, shrink_limit: Option<u64>) -> Result<Self, String> {
+        if liveness != Liveness::default() {
+            let option = if liveness.of_majority { "--majority-serves" } else { "--recovery-limit" };
+            if !schedule.plan.has_steered_workload() {
+                return Err(format!(
+                    "{option} requires a `workload` line, and no `nemesis` line before it or `require` before the faults end"
+                ));
+            }
+            if liveness.of_majority && schedule.cluster.servers.len() < 3 {
+                return Err(format!("{option} requires at least three servers"));
+            }
+            schedule.needs_supervisor.get_or_insert_with(|| option.to_owned());
+        }
+        Ok(Self { schedule, shrink_limit, liveness, calibration: OnceLock::new() })
+    }
+
+    /// Returns a notice about the times that the search has measured and required, if it has had episodes.
+    #[must_use]
+    pub fn liveness_notice(&self) -> Option<String> {
+        let calibration = self.calibration.get()?;
+        if !self.schedule.plan.has_steered_workload() {
+            return Some(
+                "only the script's own lines check liveness, because no workload runs during all faults".to_owned(),
+            );
+        }
+        calibration.goal.as_ref()?;
+        let limit = self.liveness.limit.unwrap_or_else(|| calibration.recovery_limit());
+        Some(format!("{calibration}; after the faults they had to serve within {limit} (--recovery-limit)"))
+    }
+
+    /// Executes the runs of a seed until one fails.
+    pub(super) fn run_seed(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
+        let schedule = &self.schedule;
+        if !schedule.kinds.needs_episodes() {
+            // This run comes first, so that the seeds of releases find what they have found.
+            let rapid = runner.draw(schedule, seed);
+            let has_sockets = schedule.cluster.has_packets && rapid.is_supervised;
+            let has_liveness = has_sockets && schedule.plan.ends_with_workload() && !schedule.kinds.has_only_stalls();
+            if rapid.failure.is_some() || !has_liveness && self.liveness == Liveness::default() {
+                return rapid;
+            }
+            if self.liveness == Liveness::default()
+                && self.calibration.get_or_init(|| self.calibrate(runner)).goal.is_none()
+            {
+                return rapid;
+            }
+            return joined(rapid, self.run_episodes(runner, seed, false));
+        }
+        let outcome = self.run_episodes(runner, seed, true);
+        if outcome.failure.is_none() && seed.is_multiple_of(RAPID_EVERY) && schedule.has_rapid_faults() {
+            return joined(outcome, runner.draw(schedule, seed));
+        }
+        outcome
+    }
+
+    fn run_episodes(&self, runner: &ProgramRunner, seed: u64, has_feedback: bool) -> ScheduleOutcome {
+        let (schedule, liveness) = (&self.schedule, self.liveness);
+        let calibration = self.calibration.get_or_init(|| self.calibrate(runner));
+        let run = |landmark| {
+            let mut observer = LandmarkObserver::default();
+            let outcome = runner.confirm_on_new_processes(&mut |config| {
+                observer = LandmarkObserver::default();
+                let episodes =
+                    EpisodeRun { schedule, calibration, liveness, seed, landmark, observer: observer.clone() };
+                config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer.clone())))
+            });
+            log::trace!(target: SEARCH, "seed {seed} has run:\n{}", outcome.plan);
+            (outcome, observer)
+        };
+        let (outcome, observer) = run(None);
+        let landmark = observer.draw(&mut Rng::new(Draw::of(seed).named("landmark")));
+        let landmark = landmark.filter(|landmark| schedule.cluster.servers.contains(&landmark.server));
+        if has_feedback && outcome.failure.is_none() && landmark.is_some() {
+            joined(outcome, run(landmark).0)
+        } else {
+            outcome
+        }
+    }
+
+    fn calibrate(&self, runner: &ProgramRunner) -> Calibration {
+        let mut calibration = Calibration::default();
+        if self.schedule.plan.has_steered_workload() {
+            runner.confirm_on_new_processes(&mut |config| {
+                calibration = Calibration::default();
+                config.drive(&mut |run| calibrate(&self.schedule, run, &mut calibration), Vec::new())
+            });
+        }
+        log::info!(target: SEARCH, "{calibration:?}");
+        calibration
+    }
+}
+
+/// Returns the outcome of a seed whose first run has not failed. The seed lacks evidence or faults only if both runs do.
+fn joined(mut first: ScheduleOutcome, mut second: ScheduleOutcome) -> ScheduleOutcome {
+    // The search may have ended before the second run.
+    if second.steps == 0 && second.failure.is_none() {
+        return first;
+    }
+    for kind in [GapKind::NoEvidence, GapKind::NoEffect] {
+        let is_of_kind = |it: &SearchGap| it.gap.kind == kind;
+        if !first.gaps.iter().any(is_of_kind) || !second.gaps.iter().any(is_of_kind) {
+            first.gaps.retain(|it| !is_of_kind(it));
+            second.gaps.retain(|it| !is_of_kind(it));
+        }
+    }
+    second.gaps.splice(..0, first.gaps);
+    second.tally.add_run(&first.tally);
+    second.states.append(&mut first.states);
+    second.steps += first.steps;
+    second
+}

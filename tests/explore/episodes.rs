@@ -1,0 +1,131 @@
+//! Tests searches with episodes, and the commands that they use: `load`, `probe` and `stop … timeout=kill`.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::Run;
+
+/// A directory with the program of `fragile.c`.
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/explore/fragile.c");
+        assert!(Command::new("cc").args([source, "-o", "fragile"]).current_dir(&directory).status().unwrap().success());
+        Self(directory)
+    }
+
+    /// Runs `master` with a script as its last argument, and checks the exit code. Returns standard output.
+    #[track_caller]
+    fn master(&self, arguments: &str, script: &str, code: i32) -> String {
+        fs::write(self.0.path().join("s.txt"), script).unwrap();
+        let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
+        let output = Run::start_in(self.0.path(), &arguments, "").end();
+        let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        assert_eq!(output.status.code(), Some(code), "{arguments:?}\n{script}\n{out}{err}");
+        out
+    }
+
+    #[track_caller]
+    fn explore(&self, options: &str, script: &str, code: i32) -> Value {
+        serde_json::from_str(&self.master(&format!("explore {options} --format json --script"), script, code)).unwrap()
+    }
+
+    /// Checks that a search names the cause, and that its script fails with the variant and passes without.
+    #[track_caller]
+    fn assert_found(&self, options: &str, script: &str, variant: &str, cause: &str) {
+        let report = self.explore(options, script, 1);
+        let [text, saved] = ["text", "script"].map(|field| report["found"][0][field].as_str().unwrap());
+        assert!(text.lines().next().unwrap().contains(cause), "{text}");
+        assert!(saved.lines().count() < 20, "{saved}");
+        self.master("", saved, 1);
+        self.master("", &saved.replace(&format!("fragile {variant}"), "fragile sound"), 0);
+    }
+}
+
+fn store(variant: &str, servers: u32, lines: &str) -> String {
+    format!("run \"./fragile {variant} {{id}} {{data}}\" gateway=redis\ncluster servers={servers}\n{lines}\n")
+}
+
+const WORKLOAD: &str = "workload register rate=10 time=2s clients=3";
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
+    let project = Project::new();
+    for (variant, lines, code) in [
+        ("sound", "wait 3s\nprobe within 1s", 0),
+        ("sound", "probe within 1s each=reads", 1),
+        ("sound", "probe within 1s of=s2", 1),
+        ("sound", "probe within 1s of=s1 each=all", 0),
+        ("sound", "require ops > 0\nprobe", 1),
+        ("slow", "probe within 7s", 1),
+        ("slow", "probe within 9s", 0),
+        ("stuck", "probe\nkill s1\nrestart s1\nprobe within 5s", 1),
+        ("sound", "load 20\nwait 5s\nload\nwait 9s\nrequire ops > 80\nrequire ops < 120", 0),
+        ("deaf", "probe\nstop s2 within 10ms timeout=kill\nrestart s2", 0),
+        ("deaf", "probe\nstop s2 within 10ms\nrestart s2", 1),
+    ] {
+        project.master("", &store(variant, 2, &format!("{WORKLOAD}\n{lines}")), code);
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_survivable_fault_is_drawn() {
+    let project = Project::new();
+    for (variant, servers, time, cause) in [
+        ("date", 1, "10s", "the date went back"),
+        ("shutdown", 1, "10s", "stale marker"),
+        ("writes", 1, "10s", "the log has a hole"),
+        ("reads", 2, "10s", "short read"),
+        ("expiry", 2, "120s", "the peer has expired"),
+    ] {
+        let script = store(variant, servers, &format!("nemesis for {time}\nwait 2s\nexpect alive s1"));
+        let script = script.replace("gateway=redis", "network=ip");
+        project.assert_found("--faults survivable --seeds 1..20", &script, variant, cause);
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn an_outage_is_found_and_a_slow_start_is_none() {
+    let project = Project::new();
+    project.assert_found("--seeds 1..3", &store("stuck", 1, WORKLOAD), "stuck", "LOADING");
+    let slow = store("slow", 1, "workload register rate=10 time=16s clients=3");
+    let report = project.explore("--seeds 1..2", &slow, 0);
+    assert_eq!(report["tried"]["checks"]["liveness"], 2, "{report}");
+    let report = project.explore("--seeds 1..4 --recovery-limit 5s --shrink-limit 0", &slow, 1);
+    assert_eq!(report["found"][0]["kind"], "no service");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_store_without_failover_passes_unless_a_majority_must_serve() {
+    let (project, script) = (Project::new(), store("sound", 3, WORKLOAD));
+    let [one, two] =
+        [1, 2].map(|jobs| project.explore(&format!("--faults survivable --seeds 1..3 -j {jobs}"), &script, 0));
+    assert_eq!(one, two);
+    let report = project.explore("--faults stops --seeds 1..20 --majority-serves --shrink-limit 0", &script, 1);
+    assert_eq!(report["found"][0]["kind"], "no service");
+}
+
+#[test]
+fn options_that_cannot_work_are_refused() {
+    for (options, script) in [
+        ("--faults survivable", "cluster servers=3\nnemesis for 1s\nverify all"),
+        ("--recovery-limit 1s", "cluster servers=3\nnemesis for 1s\nverify all"),
+        ("--recovery-limit 1s", "cluster servers=3 protocol=raft\nworkload lin-kv"),
+        ("--majority-serves", &store("sound", 2, WORKLOAD)),
+    ] {
+        Project(tempfile::tempdir().unwrap()).master(&format!("explore --seeds 1 {options} --script"), script, 2);
+    }
+}
