@@ -4,7 +4,6 @@ use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
 
 use crate::action::{CrashTrigger, LinkAction, SelectedLinks, SelectedNodes, ServerAction};
-use crate::episodes::landmarks::Landmark;
 use crate::episodes::stage::{Halt, MILLISECOND, Stage};
 use crate::nemesis::table::{
     CLOCKS, DATA_LOSS, DISKS, DRIFT, FaultKind, NETWORK, PACKETS, POWER, PROCESSES, RESETS, STOPS, always,
@@ -144,19 +143,6 @@ pub fn restart_cluster(stage: &mut Stage<'_>) -> Result<(), Halt> {
     stage.heal_all()
 }
 
-/// Lets the power fail just before or after the disk call of a landmark, which is less than a millisecond away.
-/// Returns whether that applies.
-pub fn crash_at_landmark(stage: &mut Stage<'_>, landmark: &Landmark) -> Result<bool, Halt> {
-    let done = stage.run.cluster().disk_calls(landmark.server);
-    let Some(before) = landmark.disk_call.and_then(|call| call.checked_sub(done + 1)) else { return Ok(false) };
-    if !stage.kinds.contains(&POWER) || stage.rng.one_in(4) {
-        return Ok(false);
-    }
-    let calls = before + stage.rng.below(3);
-    crash_after(stage, landmark.server, calls)?;
-    Ok(true)
-}
-
 fn isolate(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let (mut minority, mut rest) = (vec![target], stage.others(target));
     while minority.len() + 2 <= rest.len() && stage.rng.one_in(2) {
@@ -290,16 +276,12 @@ fn crash_at_call(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     }
     let most = stage.rng.one_of(&[4, 16]);
     let calls = stage.rng.below(most);
-    crash_after(stage, target, calls)
-}
-
-fn crash_after(stage: &mut Stage<'_>, server: NodeName, calls: u64) -> Result<(), Halt> {
     if stage.rng.one_in(2) {
-        stage.perform(ServerAction::Disk(server.into(), DiskFault::Torn))?;
+        stage.perform(ServerAction::Disk(target.into(), DiskFault::Torn))?;
     }
-    stage.inject(ServerAction::CrashAt(server, CrashTrigger::AfterCalls(calls)))?;
-    stage.restart(vec![server])?;
-    stage.wait_until(stage.time_for(40).min(stage.scale), &mut |cluster| !cluster.is_alive(server))
+    stage.inject(ServerAction::CrashAt(target, CrashTrigger::AfterCalls(calls)))?;
+    stage.restart(vec![target])?;
+    stage.wait_until(stage.time_for(40).min(stage.scale), &mut |cluster| !cluster.is_alive(target))
 }
 
 /// Replication hides what one server fails to write, and the disks of replicas fill up together.

@@ -11,22 +11,12 @@ use std::sync::Arc;
 use splitbrain_core::base::{NodeName, Rng, SystemError, Time};
 use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, NodeEvent, Observer};
 
-/// The most templates, and the most landmarks of one template, that are kept.
+/// The most templates that are kept.
 const MAX_TEMPLATES: usize = 2_000;
-const MAX_LANDMARKS: usize = 32;
 /// How many characters of a log line make its template.
 const TEMPLATE_LENGTH: usize = 100;
 /// How many of the last messages between servers show who is busy.
 const RECENT_MESSAGES: usize = 60;
-
-/// A moment at which a server has printed a line or made a disk call.
-#[derive(Clone, Copy, Debug)]
-pub struct Landmark {
-    pub at: Time,
-    pub server: NodeName,
-    /// The number of the call.
-    pub disk_call: Option<u64>,
-}
 
 /// An observer of a run. Clones share what it has seen.
 #[derive(Clone, Default)]
@@ -34,8 +24,8 @@ pub struct LandmarkObserver(Rc<RefCell<LandmarkNotes>>);
 
 #[derive(Default)]
 struct LandmarkNotes {
-    is_in_window: bool,
-    templates: BTreeMap<String, Template>,
+    /// How often each template has occurred.
+    templates: BTreeMap<String, u64>,
     /// The count of the most frequent template.
     greatest_count: u64,
     /// Patterns of the files that servers have changed.
@@ -47,19 +37,7 @@ struct LandmarkNotes {
     last_rare_at: Option<Time>,
 }
 
-#[derive(Default)]
-struct Template {
-    count: u64,
-    /// Its first occurrences in fault windows.
-    landmarks: Vec<Landmark>,
-}
-
 impl LandmarkObserver {
-    /// Tells whether faults may be injected from now on.
-    pub(super) fn set_in_window(&self, is_in_window: bool) {
-        self.0.borrow_mut().is_in_window = is_in_window;
-    }
-
     /// Returns how many disk calls and messages of clients there have been.
     pub(super) fn activity(&self) -> u64 {
         self.0.borrow().activity
@@ -86,31 +64,17 @@ impl LandmarkObserver {
     pub(super) fn draw_files(&self, rng: &mut Rng) -> Option<Arc<str>> {
         rng.any_of(&Vec::from_iter(&self.0.borrow().files)).cloned()
     }
-
-    /// Draws a landmark. Each template is as likely as any other, so its occurrences are the likelier the rarer it is.
-    pub fn draw(&self, rng: &mut Rng) -> Option<Landmark> {
-        let notes = self.0.borrow();
-        let seen = notes.templates.values().map(|it| &it.landmarks[..]).filter(|landmarks| !landmarks.is_empty());
-        // Programs have far more kinds of log lines than of disk calls.
-        let (calls, lines): (Vec<_>, Vec<_>) = seen.partition(|landmarks| landmarks[0].disk_call.is_some());
-        let templates = if lines.is_empty() || !calls.is_empty() && rng.one_in(2) { calls } else { lines };
-        let landmarks = rng.any_of(&templates)?;
-        rng.any_of(landmarks)
-    }
 }
 
 impl LandmarkNotes {
-    fn note(&mut self, template: String, landmark: Landmark) {
+    fn note(&mut self, template: String, at: Time) {
         if self.templates.len() >= MAX_TEMPLATES && !self.templates.contains_key(&template) {
             return;
         }
-        let Template { count, landmarks } = self.templates.entry(template).or_default();
+        let count = self.templates.entry(template).or_default();
         *count += 1;
         self.greatest_count = self.greatest_count.max(*count);
-        if self.is_in_window && landmarks.len() < MAX_LANDMARKS {
-            landmarks.push(landmark);
-        }
-        if *count <= 4 + self.greatest_count / 8 && self.last_rare_at.replace(landmark.at) != Some(landmark.at) {
+        if *count <= 4 + self.greatest_count / 8 && self.last_rare_at.replace(at) != Some(at) {
             self.rare_instants += 1;
         }
     }
@@ -119,20 +83,19 @@ impl LandmarkNotes {
 impl Observer for LandmarkObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let Event::Node(server, event) = event else { return Ok(()) };
-        let (notes, landmark) =
-            (&mut *self.0.borrow_mut(), Landmark { at: header.at, server: *server, disk_call: None });
+        let notes = &mut *self.0.borrow_mut();
         match event {
             NodeEvent::DiskCall(call) if server.is_server() && call.number.is_some() => {
                 let pattern = file_pattern(&call.file);
                 notes.activity += 1;
-                notes.note(format!("{:?} {pattern}", call.operation), Landmark { disk_call: call.number, ..landmark });
+                notes.note(format!("{:?} {pattern}", call.operation), header.at);
                 if call.bytes.is_some() && notes.files.len() < MAX_TEMPLATES {
                     notes.files.insert(pattern.into());
                 }
             }
             NodeEvent::Step { log, .. } if server.is_server() => {
                 for line in log.lines() {
-                    notes.note(log_template(line), landmark);
+                    notes.note(log_template(line), header.at);
                 }
             }
             _ => {}

@@ -5,7 +5,7 @@
 //! [calibration run](calibration) has measured. The load is high around each change and low between changes, so a
 //! system with long timeouts costs no more than one with short ones.
 //!
-//! Deliberately missing: state that seeds share. A seed names its runs, so `--jobs` and shards change nothing.
+//! Deliberately missing: feedback from earlier runs. A seed names its run, so `--jobs` and shards change nothing.
 
 pub mod calibration;
 mod faults;
@@ -19,6 +19,8 @@ use crate::episodes::faults::{Effect, EpisodeFault};
 use crate::episodes::stage::{Halt, Stage};
 use crate::run::traffic::Cue;
 
+/// The number of episodes with a rest, in a window whose time the script does not set.
+const EPISODES: u64 = 5;
 /// The most faults that follow each other without a rest.
 const MAX_STRIKES: usize = 5;
 /// Enough requests to make small systems compact their logs.
@@ -34,6 +36,28 @@ struct Episodes<'s, 'r> {
 }
 
 impl Episodes<'_, '_> {
+    /// Runs episodes until the window is over, or else a few of them. If the servers do not recover from one, no
+    /// further restart may cure them before the liveness check.
+    fn run_series(&mut self) -> Result<(), Halt> {
+        let is_timed = self.stage.time_left().is_some();
+        let long_outage_at = self.stage.rng.below(if is_timed { 4 } else { 4 * EPISODES });
+        if is_timed && self.stage.rng.one_in(4) {
+            // Only this fault can meet what the last line has started.
+            let target = self.draw_target(None)?;
+            self.strike(target)?;
+            self.hold()?;
+            self.stage.heal_all()?;
+        }
+        for index in 0..if is_timed { u64::MAX } else { EPISODES } {
+            let has_recovered = if index == long_outage_at { self.run_long_outage()? } else { self.run_one()? };
+            if !has_recovered {
+                return self.stage.idle_to_end();
+            }
+        }
+        // No rest follows, so that the limit for the recovery counts from the end of a fault.
+        if self.stage.rng.one_in(2) { faults::restart_cluster(self.stage) } else { self.run_faults() }
+    }
+
     /// Runs one episode. Returns whether the system has recovered from it.
     fn run_one(&mut self) -> Result<bool, Halt> {
         let begin = self.stage.now();
@@ -47,11 +71,18 @@ impl Episodes<'_, '_> {
         let mut target = self.draw_target(None)?;
         self.stage.await_requests_in_flight()?;
         match self.stage.rng.below(10) {
+            _ if self.stage.shape.servers.len() == 1 => self.strike(target)?,
             0 | 1 => target = self.interrupt_catch_up()?,
             2..=4 => target = self.end_server_in_partition(target)?,
             _ => self.strike(target)?,
         }
         self.hold()?;
+        // Without a workload nothing shows when the disk is used, so the server gets time to meet the error and its damage.
+        if self.stage.goal.is_none() && self.stage.has_disk_error() && !self.stage.rng.one_in(3) {
+            self.stage.idle(Span::seconds(1))?;
+            self.stage.heal_all()?;
+            return self.stage.idle(Span::seconds(2));
+        }
         for _ in 1..MAX_STRIKES {
             if self.stage.rng.one_in(2) {
                 break;

@@ -6,7 +6,7 @@ use splitbrain_sim::experiment::ServiceGoal;
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
 use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
-use crate::episodes::landmarks::{Landmark, LandmarkObserver};
+use crate::episodes::landmarks::LandmarkObserver;
 use crate::episodes::stage::{Halt, LoadRates, MILLISECOND, Stage};
 use crate::episodes::{Episodes, faults};
 use crate::nemesis::program::ProgramSchedule;
@@ -17,8 +17,6 @@ use crate::plan::windows::{FaultWindow, WindowKind};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
 
-/// The number of episodes in a window whose time the script does not set.
-const EPISODES: u64 = 5;
 const NO_LIVENESS: &str = "liveness was not checked, because reads and writes did not succeed even without faults";
 
 /// What the servers must do besides passing the checks of their script.
@@ -36,8 +34,6 @@ pub struct EpisodeRun<'e> {
     pub calibration: &'e Calibration,
     pub liveness: Liveness,
     pub seed: u64,
-    /// A landmark of an earlier run of the seed. This run is the same until then, and gets a fault there.
-    pub landmark: Option<Landmark>,
     pub observer: LandmarkObserver,
 }
 
@@ -90,7 +86,7 @@ impl EpisodeRun<'_> {
             load: None,
             may_fail_reads,
             slots: Vec::new(),
-            awaited_landmark: self.landmark,
+
             active: Vec::new(),
             hit: Vec::new(),
             with_failed_syncs: Vec::new(),
@@ -103,7 +99,6 @@ impl EpisodeRun<'_> {
             if let Err(Halt::Run(end)) = self.fill(&mut stage, window) {
                 return Err(end);
             }
-            self.observer.set_in_window(false);
             stage.active.clear();
             stage.hit.clear();
             stage.run.perform_lines(&plan.recovery_of(&stage.run.plan.lines[begin..], true))?;
@@ -167,7 +162,6 @@ impl EpisodeRun<'_> {
         {
             stage.perform(Action::Probe(goal, STARTUP_LIMIT.max(self.calibration.recovery_limit())))?;
         }
-        self.observer.set_in_window(true);
         faults::draw_environment(stage)?;
         // Seeds favor different faults.
         let mut faults = faults::selected(stage);
@@ -176,58 +170,9 @@ impl EpisodeRun<'_> {
         }
         if faults.is_empty() {
             // The run warns that it had no fault.
-            stage.awaited_landmark = None;
             stage.burst(100)?;
             return stage.idle_to_end();
         }
-        let mut episodes = Episodes { stage, faults };
-        match episodes.run_series(EPISODES) {
-            Err(Halt::Landmark(landmark)) => episodes.run_from(&landmark),
-            end => end,
-        }
-    }
-}
-
-impl Episodes<'_, '_> {
-    /// Runs episodes until the window is over, or else `count` of them. If the servers do not recover from one, no
-    /// further restart may cure them before the liveness check.
-    fn run_series(&mut self, count: u64) -> Result<(), Halt> {
-        let is_timed = self.stage.time_left().is_some();
-        let long_outage_at = self.stage.rng.below(if is_timed { 4 } else { 4 * EPISODES });
-        if is_timed && self.stage.rng.one_in(4) {
-            // Only this fault can meet what the last line has started.
-            let target = self.draw_target(None)?;
-            self.strike(target)?;
-            self.hold()?;
-            self.stage.heal_all()?;
-        }
-        for index in 0..if is_timed { u64::MAX } else { count } {
-            let has_recovered = if index == long_outage_at { self.run_long_outage()? } else { self.run_one()? };
-            if !has_recovered {
-                return self.stage.idle_to_end();
-            }
-        }
-        // No rest follows, so that the limit for the recovery counts from the end of a fault.
-        if self.stage.rng.one_in(2) { faults::restart_cluster(self.stage) } else { self.run_faults() }
-    }
-
-    /// Injects a fault at a landmark that is about to be reached, and then further ones that may show its damage.
-    fn run_from(&mut self, landmark: &Landmark) -> Result<(), Halt> {
-        let begin = self.stage.now();
-        self.stage.run.count("faults at rare events");
-        if !faults::crash_at_landmark(self.stage, landmark)? {
-            if self.stage.rng.below(4) > 0 {
-                self.stage.wait(MILLISECOND)?;
-            }
-            self.strike(landmark.server)?;
-        }
-        self.hold()?;
-        if self.stage.rng.one_in(2) {
-            self.strike_again(landmark.server)?;
-            self.hold()?;
-        }
-        self.stage.heal_all()?;
-        let has_recovered = self.stage.rest(self.stage.now() - begin)?;
-        if has_recovered { self.run_series(0) } else { self.stage.idle_to_end() }
+        Episodes { stage, faults }.run_series()
     }
 }

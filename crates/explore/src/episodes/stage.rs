@@ -5,7 +5,7 @@ use splitbrain_core::fault::DiskFault;
 use splitbrain_sim::experiment::{EachServes, ServiceGoal, WaitEnd};
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction};
-use crate::episodes::landmarks::{Landmark, LandmarkObserver};
+use crate::episodes::landmarks::LandmarkObserver;
 use crate::nemesis::program::takes_time;
 use crate::nemesis::table::{FaultKinds, RESETS};
 use crate::nemesis::testbed::ClusterShape;
@@ -20,8 +20,6 @@ pub const MILLISECOND: Span = Span::milliseconds(1);
 pub enum Halt {
     /// The script gives the faults no more time.
     WindowOver,
-    /// The run is about to reach the landmark at which it is to get another fault.
-    Landmark(Landmark),
     Run(RunEnd),
 }
 
@@ -62,7 +60,6 @@ pub struct Stage<'r> {
     pub may_fail_reads: bool,
     /// The slots that remain, the current one first. Empty if the window lasts as long as its episodes.
     pub slots: Vec<FaultSlot>,
-    pub awaited_landmark: Option<Landmark>,
     /// The active faults, oldest first.
     pub active: Vec<Action>,
     /// The servers that faults have hit in this window. Others are down because the script says so.
@@ -99,13 +96,7 @@ impl Stage<'_> {
         let until = self.now() + rounded(longest);
         while self.now() < until && !is_reached(self.run.cluster()) {
             let begin = self.now();
-            let mut time = self.slots.first().map_or(until - begin, |slot| slot.time.min(until - begin));
-            if let Some(landmark) = self.awaited_landmark.take_if(|it| it.at <= begin + MILLISECOND) {
-                return Err(Halt::Landmark(landmark));
-            }
-            if let Some(landmark) = &self.awaited_landmark {
-                time = time.min(landmark.at - (begin + MILLISECOND));
-            }
+            let time = self.slots.first().map_or(until - begin, |slot| slot.time.min(until - begin));
             if time == Span(0) {
                 // A period without waits would otherwise pass within one fault.
                 if self.enter_next_slot()? && self.rng.one_in(2) {
@@ -207,7 +198,6 @@ impl Stage<'_> {
 
     /// Lets the rest of a window pass, if the script has set its time.
     pub fn idle_to_end(&mut self) -> Result<(), Halt> {
-        self.awaited_landmark = None;
         while self.time_left().is_some() {
             self.idle(self.scale)?;
         }

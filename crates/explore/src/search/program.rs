@@ -3,7 +3,6 @@
 use std::sync::OnceLock;
 
 use splitbrain_core::base::log_target::SEARCH;
-use splitbrain_core::base::{Draw, Rng};
 use splitbrain_core::gap::GapKind;
 
 use crate::episodes::calibration::Calibration;
@@ -79,37 +78,25 @@ impl ProgramSearch {
             {
                 return rapid;
             }
-            return joined(rapid, self.run_episodes(runner, seed, false));
+            return joined(rapid, self.run_episodes(runner, seed));
         }
-        let outcome = self.run_episodes(runner, seed, true);
+        let outcome = self.run_episodes(runner, seed);
         if outcome.failure.is_none() && seed.is_multiple_of(RAPID_EVERY) && schedule.has_rapid_faults() {
             return joined(outcome, runner.draw(schedule, seed));
         }
         outcome
     }
 
-    fn run_episodes(&self, runner: &ProgramRunner, seed: u64, has_feedback: bool) -> ScheduleOutcome {
+    fn run_episodes(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
         let (schedule, liveness) = (&self.schedule, self.liveness);
         let calibration = self.calibration.get_or_init(|| self.calibrate(runner));
-        let run = |landmark| {
-            let mut observer = LandmarkObserver::default();
-            let outcome = runner.confirm_on_new_processes(&mut |config| {
-                observer = LandmarkObserver::default();
-                let episodes =
-                    EpisodeRun { schedule, calibration, liveness, seed, landmark, observer: observer.clone() };
-                config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer.clone())))
-            });
-            log::trace!(target: SEARCH, "seed {seed} has run:\n{}", outcome.plan);
-            (outcome, observer)
-        };
-        let (outcome, observer) = run(None);
-        let landmark = observer.draw(&mut Rng::new(Draw::of(seed).named("landmark")));
-        let landmark = landmark.filter(|landmark| schedule.cluster.servers.contains(&landmark.server));
-        if has_feedback && outcome.failure.is_none() && landmark.is_some() {
-            joined(outcome, run(landmark).0)
-        } else {
-            outcome
-        }
+        let outcome = runner.confirm_on_new_processes(&mut |config| {
+            let observer = LandmarkObserver::default();
+            let episodes = EpisodeRun { schedule, calibration, liveness, seed, observer: observer.clone() };
+            config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer)))
+        });
+        log::trace!(target: SEARCH, "seed {seed} has run:\n{}", outcome.plan);
+        outcome
     }
 
     fn calibrate(&self, runner: &ProgramRunner) -> Calibration {
