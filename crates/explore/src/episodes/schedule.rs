@@ -59,7 +59,7 @@ impl EpisodeRun<'_> {
         let (schedule, mut rng) = (self.schedule, Rng::new(Draw::of(self.seed).named("episodes")));
         let mut plan =
             with_workload(schedule, schedule.plan_for_seed(self.seed), rng.one_of(&[150, 500]), rng.one_of(&[3, 3, 8]));
-        plan.recovery = Some(self.recovery(&mut rng));
+        plan.recovery = Some(Box::new(self.recovery(&mut rng)));
         run.plan.recovery.clone_from(&plan.recovery);
         let may_fail_reads = schedule.kinds.contains(&DISKS) && rng.one_in(2);
         if may_fail_reads {

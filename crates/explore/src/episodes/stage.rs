@@ -295,7 +295,7 @@ impl Stage<'_> {
                 match action {
                     ServerAction::Pause(_) if !servers.iter().any(|server| cluster.is_paused(*server)) => continue,
                     ServerAction::CrashAt(server, _) if cluster.has_pending_crash(*server) => {
-                        self.perform(ServerAction::CancelCrash((*server).into()))?
+                        self.perform(ServerAction::CancelCrash((*server).into()))?;
                     }
                     _ => {}
                 }

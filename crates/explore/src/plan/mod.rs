@@ -31,7 +31,7 @@ pub struct Plan {
     /// The windows that are still to be [filled](Self::with_faults), in order. They refer to lines by index.
     pub(crate) windows: Vec<FaultWindow>,
     /// How each window ends, if its faults are episodes.
-    pub(crate) recovery: Option<EpisodeRecovery>,
+    pub(crate) recovery: Option<Box<EpisodeRecovery>>,
 }
 
 /// A command, and why the plan has it.
