@@ -108,7 +108,7 @@ two_texts! {
                  `--time wall`"
             ),
         NoRunningWorkload =>
-            frozen("no workload is running; put a `workload` line before this one"),
+            frozen("no workload is running; put this line after `workload` and before `require`"),
         NotInWorkload(server: NodeName) =>
             frozen("the workload sends no requests to {server}; name other servers"),
         NoWorkload =>

@@ -217,7 +217,10 @@ fn shown_value(call: &Call) -> Option<&Value> {
 fn origin(of_key: &[(Call, String)], broken: &Call) -> Option<String> {
     let latest_first = || of_key.iter().rev().filter(|(call, _)| Some(call.begun) < broken.ended);
     let previous = latest_first().find(|(call, _)| call.succeeded().is_some_and(|ended| ended < broken.begun));
-    let values = [shown_value(broken), previous.and_then(|(call, _)| call.found())];
+    let is_acknowledged =
+        |value: &Value| latest_first().any(|(call, _)| call.written() == Some(value) && call.succeeded().is_some());
+    let earlier = previous.and_then(|(call, _)| call.found()).filter(|value| !is_acknowledged(value));
+    let values = [shown_value(broken), earlier];
     for value in values.into_iter().flatten() {
         let writers = latest_first().filter(|(call, _)| call.written() == Some(value) && !call.is_mismatch());
         // Where values repeat, an acknowledged write is a likelier origin than anything before it.
@@ -261,6 +264,8 @@ mod tests {
         let text = headline_of(&[write(1, ok()), write(2, None), read(2), read(1)]);
         assert!(text.ends_with("returned 2; `write 2` of key 0 on s1 had an unknown outcome"), "{text}");
         assert_eq!(headline_of(&[write(1, rejected()), read(1)]).matches("was rejected").count(), 1);
+        let text = headline_of(&[write(1, ok()), write(2, ok()), write(2, rejected()), read(2), read(1)]);
+        assert!(!text.contains("was rejected"), "{text}");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Span, beginning, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
@@ -99,6 +100,13 @@ impl Command for ProbeService {
         let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
         if let Some(other) = goal.servers.iter().flatten().find(|server| !addressed.contains(server)) {
             return experiment.report_finding(&CommandFailure::NotInWorkload(*other));
+        }
+        if goal.servers.as_ref().is_some_and(Vec::is_empty) {
+            return experiment.report_gap(Gap::new(
+                GapKind::NoEvidence,
+                Impact::Undecided,
+                "`of` selects no server; name other servers",
+            ));
         }
         let limit = self.time.unwrap_or(PROBE_LIMIT);
         match await_service(experiment, &goal, limit)? {
