@@ -15,9 +15,6 @@
 //!
 //! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.
 
-// Some actions and parts of plans serve only the episodes of programs.
-#![cfg_attr(not(feature = "processes"), allow(dead_code))]
-
 mod action;
 #[cfg(feature = "processes")]
 mod episodes;

@@ -122,6 +122,7 @@ impl Plan {
     }
 
     /// Returns whether one workload runs during all windows, so that a search can set its rate and probe with it.
+    #[cfg(feature = "processes")]
     pub(crate) fn has_steered_workload(&self) -> bool {
         let end = self.windows.iter().flat_map(|window| &window.slots).last().map_or(0, |slot| slot.position);
         let ends_workload = |line: &PlanLine| line.statement().is_some_and(|it| it.action.facts().ends_workload);
@@ -132,6 +133,7 @@ impl Plan {
     }
 
     /// Returns whether nothing follows the faults of a workload, so that no user line depends on how long they take.
+    #[cfg(feature = "processes")]
     pub(crate) fn ends_with_workload(&self) -> bool {
         self.windows[0].kind == WindowKind::Workload && self.first_slot().position == self.lines.len()
     }
