@@ -131,12 +131,12 @@ impl Socket {
             (SOL_TCP, libc::TCP_CONGESTION) => {}
             (SOL_IP, libc::IP_OPTIONS) if value.length == 0 => {}
             (SOL_TCP, libc::TCP_QUICKACK) => value.integer().map(drop)?,
-            _ => self.set_integer(key, value)?,
+            _ => self.set_integer(key.0, key.1, value)?,
         }
         Ok(())
     }
 
-    fn set_integer(&mut self, (level, name): (i32, i32), value: OptionValue<'_>) -> Result<()> {
+    fn set_integer(&mut self, level: i32, name: i32, value: OptionValue<'_>) -> Result<()> {
         let (found, is_stream) = (IntegerOption::find(level, name), self.transport == SocketProtocol::Tcp);
         // IPv4 also takes a single byte, and most of its options take nothing for 0.
         let number = match (level, value.length) {

@@ -299,7 +299,7 @@ fn fail_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     }
     // An error in its log ends most servers before they get to any other file.
     let files = if access != DiskAccess::Reads && stage.rng.one_in(2) {
-        stage.landmarks.draw_files(&mut stage.rng)
+        stage.observer.draw_files(&mut stage.rng)
     } else {
         None
     };

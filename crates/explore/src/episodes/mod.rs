@@ -1,15 +1,15 @@
 //! Generates schedules of *episodes* for a user's program: faults that last as long as the system needs to react.
 //!
-//! An episode hits a server, holds the fault for a drawn time, often strikes again while the system fails over or
+//! An episode hits a server, keeps the fault for a drawn time, often strikes again while the system fails over or
 //! recovers, heals everything, and rests until requests succeed. Times are multiples of the failover time that a
 //! [calibration run](calibration) has measured. The load is high around each change and low between changes, so a
 //! system with long timeouts costs no more than one with short ones.
 //!
 //! Deliberately missing: feedback from earlier runs. A seed names its run, so `--jobs` and shards change nothing.
 
+pub mod activity;
 pub mod calibration;
 mod faults;
-pub mod landmarks;
 pub mod schedule;
 mod stage;
 
@@ -25,7 +25,7 @@ const EPISODES: u64 = 5;
 const MAX_STRIKES: usize = 5;
 /// Enough requests to make small systems compact their logs.
 const MANY_REQUESTS: u64 = 300;
-/// The longest outage of a system that fails over quickly. Timeouts of sessions and connections are shorter.
+/// The longest outage, but at least 10 and at most 100 failover times. Most sessions and connections time out sooner.
 const LONG_OUTAGE: Span = Span::seconds(100);
 
 /// Chooses the episodes of one schedule.
@@ -45,7 +45,7 @@ impl Episodes<'_, '_> {
             // Only this fault can meet what the last line has started.
             let target = self.draw_target(None)?;
             self.strike(target)?;
-            self.hold()?;
+            self.wait_under_faults()?;
             self.stage.heal_all()?;
         }
         for index in 0..if is_timed { u64::MAX } else { EPISODES } {
@@ -76,7 +76,7 @@ impl Episodes<'_, '_> {
             2..=4 => target = self.end_server_in_partition(target)?,
             _ => self.strike(target)?,
         }
-        self.hold()?;
+        self.wait_under_faults()?;
         // Without a workload nothing shows when the disk is used, so the server gets time to meet the error and its damage.
         if self.stage.goal.is_none() && self.stage.has_disk_error() && !self.stage.rng.one_in(3) {
             self.stage.idle(Span::seconds(1))?;
@@ -88,7 +88,7 @@ impl Episodes<'_, '_> {
                 break;
             }
             target = self.strike_again(target)?;
-            self.hold()?;
+            self.wait_under_faults()?;
         }
         // Later writes would repair what a disk error has done.
         if self.stage.has_disk_error() && self.stage.rng.one_in(2) {
@@ -186,7 +186,7 @@ impl Episodes<'_, '_> {
     }
 
     /// Lets time pass under the active faults.
-    fn hold(&mut self) -> Result<(), Halt> {
+    fn wait_under_faults(&mut self) -> Result<(), Halt> {
         let stage = &mut *self.stage;
         match stage.rng.below(10) {
             0 => Ok(()),
@@ -222,7 +222,7 @@ impl Episodes<'_, '_> {
                 let rounds = 1 + stage.rng.below(4);
                 stage.await_cue(Cue::NovelRounds(rounds), limit)
             }
-            _ => stage.await_landmark(limit),
+            _ => stage.await_rare_event(limit),
         }
     }
 }

@@ -5,8 +5,8 @@ use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_sim::experiment::ServiceGoal;
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
+use crate::episodes::activity::ActivityObserver;
 use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
-use crate::episodes::landmarks::LandmarkObserver;
 use crate::episodes::stage::{Halt, LoadRates, MILLISECOND, Stage};
 use crate::episodes::{Episodes, faults};
 use crate::nemesis::program::ProgramSchedule;
@@ -28,13 +28,20 @@ pub struct Liveness {
     pub of_majority: bool,
 }
 
+impl Liveness {
+    /// Returns the user's limit, or else the default for the measured times.
+    pub(crate) fn limit_for(self, calibration: &Calibration) -> Span {
+        self.limit.unwrap_or_else(|| calibration.recovery_limit())
+    }
+}
+
 /// One run of episodes.
 pub struct EpisodeRun<'e> {
     pub schedule: &'e ProgramSchedule,
     pub calibration: &'e Calibration,
     pub liveness: Liveness,
     pub seed: u64,
-    pub observer: LandmarkObserver,
+    pub observer: ActivityObserver,
 }
 
 /// Executes the calibration run. Its seed is fixed, so that all shards measure the same.
@@ -78,7 +85,7 @@ impl EpisodeRun<'_> {
             idle_requests: rng.weighted(&[(7, 10), (1, 128)]),
             rng,
             traffic,
-            landmarks: self.observer.clone(),
+            observer: self.observer.clone(),
             scale: Span::seconds(1),
             startup: self.calibration.startup,
             latency: MILLISECOND,
@@ -114,7 +121,7 @@ impl EpisodeRun<'_> {
 
     /// Returns what ends each window of the schedule.
     fn recovery(&self, rng: &mut Rng) -> EpisodeRecovery {
-        let limit = self.liveness.limit.unwrap_or_else(|| self.calibration.recovery_limit());
+        let limit = self.liveness.limit_for(self.calibration);
         let Some(goal) = self.goal() else { return EpisodeRecovery { limit, checks: Vec::new() } };
         let mut checks = vec![Action::Probe(goal, limit)];
         if self.liveness.of_majority {

@@ -5,7 +5,7 @@ use splitbrain_core::fault::DiskFault;
 use splitbrain_sim::experiment::{EachServes, ServiceGoal, WaitEnd};
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction};
-use crate::episodes::landmarks::LandmarkObserver;
+use crate::episodes::activity::ActivityObserver;
 use crate::nemesis::program::takes_time;
 use crate::nemesis::table::{FaultKinds, RESETS};
 use crate::nemesis::testbed::ClusterShape;
@@ -44,7 +44,7 @@ pub struct Stage<'r> {
     pub kinds: &'r FaultKinds,
     pub rng: Rng,
     pub traffic: TrafficObserver,
-    pub landmarks: LandmarkObserver,
+    pub observer: ActivityObserver,
     /// About how long a failover takes.
     pub scale: Span,
     /// How long the servers take from their start until they serve.
@@ -132,22 +132,22 @@ impl Stage<'_> {
     }
 
     /// Waits until servers have done a few things that they rarely do.
-    pub fn await_landmark(&mut self, limit: Span) -> Result<(), Halt> {
-        let landmarks = self.landmarks.clone();
-        let awaited = landmarks.rare_instants() + 1 + self.rng.below(4);
+    pub fn await_rare_event(&mut self, limit: Span) -> Result<(), Halt> {
+        let observer = self.observer.clone();
+        let awaited = observer.rare_instants() + 1 + self.rng.below(4);
         self.lower_load(self.scale)?;
-        self.wait_until(limit, &mut |_| landmarks.rare_instants() >= awaited)?;
+        self.wait_until(limit, &mut |_| observer.rare_instants() >= awaited)?;
         self.wait_some_hops()
     }
 
     /// Waits until a server that has returned gets data from a peer, and then for a few of its disk calls.
     pub fn await_catch_up(&mut self, server: NodeName) -> Result<(), Halt> {
-        let (landmarks, limit) = (self.landmarks.clone(), self.scale.times(3));
+        let (observer, limit) = (self.observer.clone(), self.scale.times(3));
         self.lower_load(self.scale)?;
-        let before = landmarks.arrivals_at(server);
+        let before = observer.arrivals_at(server);
         // The first ones open a connection.
         let awaited = before + 2 + self.rng.below(4);
-        self.wait_until(limit, &mut |_| landmarks.arrivals_at(server) >= awaited)?;
+        self.wait_until(limit, &mut |_| observer.arrivals_at(server) >= awaited)?;
         for _ in 0..self.rng.below(5) {
             let calls = self.run.cluster().disk_calls(server);
             self.wait_until(self.scale, &mut |cluster| cluster.disk_calls(server) > calls)?;
@@ -212,10 +212,10 @@ impl Stage<'_> {
 
     /// Raises the load, and waits for a moment at which a request is being executed.
     pub fn await_requests_in_flight(&mut self) -> Result<(), Halt> {
-        let (requests, landmarks) = (2 + self.rng.below(8), self.landmarks.clone());
+        let (requests, observer) = (2 + self.rng.below(8), self.observer.clone());
         self.burst(requests)?;
-        let before = landmarks.activity();
-        self.wait_until(self.time_for(20).min(self.scale), &mut |_| landmarks.activity() > before)?;
+        let before = observer.activity();
+        self.wait_until(self.time_for(20).min(self.scale), &mut |_| observer.activity() > before)?;
         self.wait_some_hops()
     }
 
@@ -349,8 +349,7 @@ impl Stage<'_> {
         let writers = self.run.runner.workload().map(|workload| workload.serving(first, false)).unwrap_or_default();
         let is_sole_writer =
             writers.len() == 1 && self.goal.as_ref().is_some_and(|goal| goal.each != Some(EachServes::All));
-        let leader =
-            if is_sole_writer { writers.first().copied() } else { self.landmarks.busiest(&self.shape.servers) };
+        let leader = if is_sole_writer { writers.first().copied() } else { self.observer.busiest(&self.shape.servers) };
         Ok(leader.filter(|leader| self.shape.servers.contains(leader)))
     }
 }

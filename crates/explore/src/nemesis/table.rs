@@ -72,7 +72,7 @@ pub static RESETS: FaultKind = FaultKind {
     help: "resets TCP connections",
     description: "connection resets",
     is_suggested: |cluster| cluster.has_packets && (NETWORK.is_suggested)(cluster),
-    obstacle: obstacle_to_resets,
+    obstacle: requires_sockets,
 };
 pub static POWER: FaultKind = FaultKind {
     name: "power",
@@ -106,7 +106,7 @@ pub static STOPS: FaultKind = FaultKind {
     help: "shuts servers down with a signal",
     description: "shutdowns",
     is_suggested: has_sockets,
-    obstacle: obstacle_to_resets,
+    obstacle: requires_sockets,
 };
 pub static DISKS: FaultKind = FaultKind {
     name: "disks",
@@ -219,7 +219,7 @@ pub fn has_client_hosts(cluster: &ClusterShape) -> bool {
     !cluster.client_hosts.is_empty()
 }
 
-fn obstacle_to_resets(_: &Plan, cluster: &ClusterShape) -> Option<&'static str> {
+fn requires_sockets(_: &Plan, cluster: &ClusterShape) -> Option<&'static str> {
     let text = "requires servers that use TCP; add --gateway to --run, or `network=ip` to the script's `run` command";
     if cluster.has_packets { None } else { Some(text) }
 }

@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use splitbrain_core::base::log_target::SEARCH;
 use splitbrain_core::gap::GapKind;
 
+use crate::episodes::activity::ActivityObserver;
 use crate::episodes::calibration::Calibration;
-use crate::episodes::landmarks::LandmarkObserver;
 use crate::episodes::schedule::{EpisodeRun, Liveness, calibrate};
 use crate::nemesis::program::ProgramSchedule;
 use crate::run::ScheduleOutcome;
@@ -58,7 +58,7 @@ impl ProgramSearch {
             );
         }
         calibration.goal.as_ref()?;
-        let limit = self.liveness.limit.unwrap_or_else(|| calibration.recovery_limit());
+        let limit = self.liveness.limit_for(calibration);
         Some(format!("{calibration}; after the faults they had to serve within {limit} (--recovery-limit)"))
     }
 
@@ -68,14 +68,7 @@ impl ProgramSearch {
         if !schedule.kinds.needs_episodes() {
             // This run comes first, so that the seeds of releases find what they have found.
             let rapid = runner.draw(schedule, seed);
-            let has_sockets = schedule.cluster.has_packets && rapid.is_supervised;
-            let has_liveness = has_sockets && schedule.plan.ends_with_workload() && !schedule.kinds.has_only_stalls();
-            if rapid.failure.is_some() || !has_liveness && self.liveness == Liveness::default() {
-                return rapid;
-            }
-            if self.liveness == Liveness::default()
-                && self.calibration.get_or_init(|| self.calibrate(runner)).goal.is_none()
-            {
+            if rapid.failure.is_some() || !self.adds_episodes(runner, &rapid) {
                 return rapid;
             }
             return joined(rapid, self.run_episodes(runner, seed));
@@ -87,16 +80,33 @@ impl ProgramSearch {
         outcome
     }
 
+    /// Returns whether episodes and a liveness check follow a run of rapid faults.
+    fn adds_episodes(&self, runner: &ProgramRunner, rapid: &ScheduleOutcome) -> bool {
+        if self.liveness != Liveness::default() {
+            return true;
+        }
+        let schedule = &self.schedule;
+        schedule.cluster.has_packets
+            && rapid.is_supervised
+            && schedule.plan.ends_with_workload()
+            && !schedule.kinds.has_only_stalls()
+            && self.calibration(runner).goal.is_some()
+    }
+
     fn run_episodes(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
         let (schedule, liveness) = (&self.schedule, self.liveness);
-        let calibration = self.calibration.get_or_init(|| self.calibrate(runner));
+        let calibration = self.calibration(runner);
         let outcome = runner.confirm_on_new_processes(&mut |config| {
-            let observer = LandmarkObserver::default();
+            let observer = ActivityObserver::default();
             let episodes = EpisodeRun { schedule, calibration, liveness, seed, observer: observer.clone() };
             config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer)))
         });
         log::trace!(target: SEARCH, "seed {seed} has run:\n{}", outcome.plan);
         outcome
+    }
+
+    fn calibration(&self, runner: &ProgramRunner) -> &Calibration {
+        self.calibration.get_or_init(|| self.calibrate(runner))
     }
 
     fn calibrate(&self, runner: &ProgramRunner) -> Calibration {

@@ -32,8 +32,8 @@ fn a_console_by_hand_reads_what_was_typed() {
     assert_eq!(value("put\u{a0}\u{2018}a\u{2019}\u{a0}2"), Value::Integer(2));
     assert_eq!(value("put 'a' 'b\u{a0}c'"), Value::text("b\u{a0}c"));
     assert!(console.parse_line(2, "\u{feff}# a comment").unwrap().is_none());
-    let mistakes = console.parse_line(3, "putt\u{a0}'a' 1").err().unwrap();
-    assert!(mistakes[0].help.as_ref().unwrap().contains("a no-break space"), "{mistakes:?}");
+    let errors = console.parse_line(3, "putt\u{a0}'a' 1").err().unwrap();
+    assert!(errors[0].help.as_ref().unwrap().contains("a no-break space"), "{errors:?}");
 }
 
 #[test]

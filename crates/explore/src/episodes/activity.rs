@@ -1,4 +1,4 @@
-//! Watches what servers do, and finds the *landmarks* of a run: the moments at which a server does something rare.
+//! Watches what servers do, and finds the moments at which a server does something rare.
 //!
 //! Log lines and disk calls are grouped by their templates, in which numbers do not count. An election, a snapshot or
 //! the rotation of a log then stands out among thousands of appends, without any knowledge of the program.
@@ -20,10 +20,10 @@ const RECENT_MESSAGES: usize = 60;
 
 /// An observer of a run. Clones share what it has seen.
 #[derive(Clone, Default)]
-pub struct LandmarkObserver(Rc<RefCell<LandmarkNotes>>);
+pub struct ActivityObserver(Rc<RefCell<ActivityNotes>>);
 
 #[derive(Default)]
-struct LandmarkNotes {
+struct ActivityNotes {
     /// How often each template has occurred.
     templates: BTreeMap<String, u64>,
     /// The count of the most frequent template.
@@ -37,7 +37,7 @@ struct LandmarkNotes {
     last_rare_at: Option<Time>,
 }
 
-impl LandmarkObserver {
+impl ActivityObserver {
     /// Returns how many disk calls and messages of clients there have been.
     pub(super) fn activity(&self) -> u64 {
         self.0.borrow().activity
@@ -66,7 +66,7 @@ impl LandmarkObserver {
     }
 }
 
-impl LandmarkNotes {
+impl ActivityNotes {
     fn note(&mut self, template: String, at: Time) {
         if self.templates.len() >= MAX_TEMPLATES && !self.templates.contains_key(&template) {
             return;
@@ -80,7 +80,7 @@ impl LandmarkNotes {
     }
 }
 
-impl Observer for LandmarkObserver {
+impl Observer for ActivityObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let Event::Node(server, event) = event else { return Ok(()) };
         let notes = &mut *self.0.borrow_mut();
