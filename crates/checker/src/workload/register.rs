@@ -25,10 +25,13 @@ pub(super) const REGISTER: WorkloadKind = WorkloadKind {
 const HOT_KEYS: usize = 3;
 /// The most acknowledged writes after which a key is retired.
 const MAX_QUOTA: u64 = 8;
-/// How many writes may be sent for each one of the quota. So an outage retires the keys that were hot before it.
-const ATTEMPTS_PER_WRITE: u64 = 3;
+/// After this many writes without an acknowledgment, a server's writes go to a spare key. So the hot keys outlast an
+/// outage, and the first writes after it conflict with the last ones before it.
+const WRITES_BEFORE_SPARE: u64 = 3;
+/// How many reads come first at a server that has had no request for two rounds. A write could cure its stale state.
+const READS_AFTER_PAUSE: u64 = 3;
 /// The most writes that are sent for a key. Each one with an unknown outcome may double the work of the check.
-const MAX_ATTEMPTS: u64 = 16;
+const MAX_ATTEMPTS: u64 = 12;
 /// How many of the last retired keys are preferred among the older keys.
 const RECENT_KEYS: usize = 6;
 /// Values are above this number, so that neither a key nor a part of a value passes for a value.
@@ -39,14 +42,28 @@ const SHOWN_RESULTS: usize = 4;
 struct UniqueRegisters {
     first_key: u64,
     has_cas: bool,
-    servers: usize,
+    servers: Vec<ServerUse>,
+    requests: usize,
     last_value: u64,
     /// All keys so far, from `first_key` on. `hot` and `retired` have indices into them.
     keys: Vec<KeyUse>,
     hot: Vec<usize>,
     /// The retired keys that are known to have had a value, oldest first.
     retired: Vec<usize>,
+    last_acknowledged: Option<usize>,
     others: OtherRequests,
+}
+
+/// What clients have sent to a server.
+#[derive(Clone, Default)]
+struct ServerUse {
+    /// The number of its last request among all.
+    last_request: usize,
+    /// How many reads come before its next write.
+    reads_due: u64,
+    /// The writes since its last acknowledgment.
+    unacknowledged: u64,
+    spare_key: Option<usize>,
 }
 
 /// What clients have done with a key. A compare-and-set counts as a write.
@@ -63,7 +80,7 @@ struct KeyUse {
 
 impl KeyUse {
     fn is_spent(&self) -> bool {
-        self.acknowledged >= self.quota || self.attempts >= MAX_ATTEMPTS.min(self.quota * ATTEMPTS_PER_WRITE)
+        self.acknowledged >= self.quota || self.attempts >= MAX_ATTEMPTS
     }
 }
 
@@ -72,7 +89,9 @@ impl UniqueRegisters {
         Self {
             first_key: options.first_number,
             has_cas: options.has_cas,
-            servers: options.servers.len().max(1),
+            servers: vec![ServerUse::default(); options.servers.len().max(1)],
+            requests: 0,
+            last_acknowledged: None,
             last_value: options.first_number + VALUE_OFFSET,
             keys: Vec::new(),
             hot: Vec::new(),
@@ -99,6 +118,27 @@ impl UniqueRegisters {
         if recent.is_empty() || rng.one_in(3) { rng.index(self.keys.len()) } else { rng.one_of(recent) }
     }
 
+    fn key_to_read(&self, rng: &mut Rng) -> usize {
+        match (rng.below(3), self.last_acknowledged) {
+            (0, Some(index)) => index,
+            (1, _) => self.older_key(rng),
+            _ => rng.one_of(&self.hot),
+        }
+    }
+
+    fn key_to_write(&mut self, server: usize, rng: &mut Rng) -> usize {
+        let usage = &mut self.servers[server];
+        usage.unacknowledged += 1;
+        if usage.unacknowledged <= WRITES_BEFORE_SPARE {
+            return if rng.one_in(16) { self.older_key(rng) } else { rng.one_of(&self.hot) };
+        }
+        usage.spare_key.take_if(|index| self.keys[*index].is_spent());
+        *usage.spare_key.get_or_insert_with(|| {
+            self.keys.push(KeyUse { quota: 1, ..KeyUse::default() });
+            self.keys.len() - 1
+        })
+    }
+
     fn read(&self, index: usize) -> Json {
         json!({"type": "read", "key": self.first_key + index as u64})
     }
@@ -121,22 +161,32 @@ impl UniqueRegisters {
 impl Workload for UniqueRegisters {
     fn next(&mut self, client: usize, rng: &mut Rng) -> Json {
         self.replace_spent_keys(rng);
-        // A deposed leader blocks every client that writes, but may still answer reads. So the second of every three
-        // clients of a server only reads.
-        let only_reads = client / self.servers % 3 == 1;
-        let is_read = only_reads || rng.below(5) < 2;
-        let is_older = rng.one_in(if is_read { 2 } else { 16 });
-        let index = if is_older { self.older_key(rng) } else { rng.one_of(&self.hot) };
+        let count = self.servers.len();
+        let server = &mut self.servers[client % count];
+        self.requests += 1;
+        if self.requests - std::mem::replace(&mut server.last_request, self.requests) > 2 * count {
+            server.reads_due = READS_AFTER_PAUSE;
+        }
+        // A deposed leader blocks every client that writes, but may still answer reads.
+        let only_reads = client / count == 1;
+        let is_read = only_reads || server.reads_due > 0;
+        server.reads_due = if is_read { server.reads_due.saturating_sub(1) } else { 1 };
+        let index = if is_read { self.key_to_read(rng) } else { self.key_to_write(client % count, rng) };
         if is_read || self.keys[index].attempts >= MAX_ATTEMPTS { self.read(index) } else { self.write(index, rng) }
     }
 
-    fn note_answer(&mut self, _client: usize, request: &Json, answer: &Json) {
+    fn note_answer(&mut self, client: usize, request: &Json, answer: &Json) {
         let Some(key) = request["key"].as_u64() else { return };
         let index = (key - self.first_key) as usize;
         let written = written_by(request);
         let Some(value) = written.unwrap_or(&answer["value"]).as_u64() else { return };
         let Some(usage) = self.keys.get_mut(index) else { return };
-        usage.acknowledged += u64::from(written.is_some());
+        if written.is_some() {
+            let server = client % self.servers.len();
+            usage.acknowledged += 1;
+            self.servers[server].unacknowledged = 0;
+            self.last_acknowledged = Some(index);
+        }
         if usage.last_seen.replace(value).is_none() && !self.hot.contains(&index) {
             self.retired.push(index);
         }

@@ -148,6 +148,24 @@ fn values_are_unique_and_most_answered_cas_requests_succeed() {
 }
 
 #[test]
+fn the_hot_keys_outlast_an_outage() {
+    let (mut workload, mut rng) = (workload(true), Rng::new(Draw::of(1)));
+    for client in (0..3).cycle().take(300) {
+        workload.next(client, &mut rng);
+    }
+    assert_eq!(workload.hot, [0, 1, 2]);
+    assert!(workload.keys.iter().all(|key| key.attempts <= MAX_ATTEMPTS));
+}
+
+#[test]
+fn a_server_gets_reads_first_after_a_pause() {
+    let (mut workload, mut rng) = (workload(false), Rng::new(Draw::of(1)));
+    let clients = [0, 0, 0, 0, 0, 0, 1, 1, 1, 1];
+    let kinds = clients.map(|client| if workload.next(client, &mut rng)["type"] == "read" { 'r' } else { 'w' });
+    assert_eq!(String::from_iter(kinds), "wrwrwrrrrw");
+}
+
+#[test]
 fn each_server_has_a_client_that_only_reads_and_cas_is_optional() {
     let (mut workload, mut rng, mut writers) = (workload(false), Rng::new(Draw::of(1)), BTreeSet::new());
     for client in (0..9).cycle().take(200) {

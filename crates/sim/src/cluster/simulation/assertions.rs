@@ -11,6 +11,8 @@ use splitbrain_core::wording::CommandFailure;
 #[derive(Debug, Default)]
 pub struct Assertions {
     by_id: BTreeMap<String, KnownAssertion>,
+    /// For each `sometimes` or `reachable` assertion that has held, the node at which it did first, in that order.
+    pub first_reached_at: Vec<NodeName>,
     pub(crate) unreported_failures: Vec<CommandFailure>,
     outputs: BTreeMap<(NodeName, Incarnation), AssertionOutput>,
 }
@@ -32,6 +34,9 @@ impl Assertions {
         let AssertionReport { id, message, kind, result, place, details } = report;
         let new = || KnownAssertion { message: message.clone(), kind, has_held: false, has_failed: false };
         let known = self.by_id.entry(id).or_insert_with(new);
+        if result == AssertionResult::Held && !known.has_held && !kind.can_fail() {
+            self.first_reached_at.push(node);
+        }
         known.has_held |= result == AssertionResult::Held;
         if result == AssertionResult::Failed && !std::mem::replace(&mut known.has_failed, true) {
             let lines = [place.map(|it| format!("\n  at {it}")), details.map(|it| format!("\n  details: {it}"))];

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Span, beginning, limits};
+use splitbrain_core::base::{NodeName, Span, beginning, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
-use splitbrain_script::{Choice, Choices, CommandInfo, Decimal, Duration, Phase, Programs, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Decimal, Diagnostic, Duration, Phase, Programs, SourceSpan, arguments,
+};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, CommandFacts, Statement};
@@ -25,8 +27,11 @@ const MIN_TIMEOUT: Span = Span::milliseconds(200);
 const ROUND_REQUESTS: u32 = 16;
 
 arguments! {
-    /// `load [RATE]`
-    pub struct SetLoad { rate: Option<Decimal> }
+    /// `load [RATE] [of=SERVERS]`
+    pub struct SetLoad {
+        rate: Option<Decimal>,
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
+    }
 }
 
 impl Command for SetLoad {
@@ -36,21 +41,46 @@ impl Command for SetLoad {
             summary: "Set the rate of the running workload, in requests per second.",
             details: "The workload keeps this rate even after its `time` is over, until the next `load` or until the \
                       script waits for the workload's end. Without RATE, the workload returns to its own rate and \
-                      time. While a RATE is set, clients do not wait for a server that is down, and a request is \
-                      skipped if no client is free.",
+                      time. While a RATE is set, the servers get requests in turn, or only those that `of` names. \
+                      Clients then do not wait for a server that is down, and a request is skipped if no client is \
+                      free.",
             example: "load 100",
             ..CommandInfo::default()
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
-        let Some(run) = &mut experiment.workloads.running else {
-            return experiment.report_finding(&CommandFailure::NoRunningWorkload);
-        };
-        run.set_load(self.rate, timeout, now);
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
+        let servers = servers.transpose()?;
+        if can_address(experiment, servers.as_deref())? {
+            let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
+            experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
+        }
         Ok(())
     }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let lacks_rate = self.servers.is_some() && self.rate.is_none();
+        lacks_rate.then(|| Diagnostic::new("`of` needs a rate", place).label("write `load 100 of=s1`"))
+    }
+}
+
+/// Returns whether a workload runs, and has clients of the servers that `of` selects. Reports why not.
+fn can_address(experiment: &mut Experiment, servers: Option<&[NodeName]>) -> Result<bool, RunError> {
+    let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
+        experiment.report_finding(&CommandFailure::NoRunningWorkload)?;
+        return Ok(false);
+    };
+    let Some(servers) = servers else { return Ok(true) };
+    if let Some(other) = servers.iter().find(|server| !addressed.contains(server)) {
+        experiment.report_finding(&CommandFailure::NotInWorkload(*other))?;
+        return Ok(false);
+    }
+    if servers.is_empty() {
+        let message = "`of` selects no server; name other servers";
+        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+    }
+    Ok(!servers.is_empty())
 }
 
 /// Slow disks do not count, because a search does not know its later lines.
@@ -93,20 +123,10 @@ impl Command for ProbeService {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
-            return experiment.report_finding(&CommandFailure::NoRunningWorkload);
-        };
         let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
         let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
-        if let Some(other) = goal.servers.iter().flatten().find(|server| !addressed.contains(server)) {
-            return experiment.report_finding(&CommandFailure::NotInWorkload(*other));
-        }
-        if goal.servers.as_ref().is_some_and(Vec::is_empty) {
-            return experiment.report_gap(Gap::new(
-                GapKind::NoEvidence,
-                Impact::Undecided,
-                "`of` selects no server; name other servers",
-            ));
+        if !can_address(experiment, goal.servers.as_deref())? {
+            return Ok(());
         }
         let limit = self.time.unwrap_or(PROBE_LIMIT);
         match await_service(experiment, &goal, limit)? {

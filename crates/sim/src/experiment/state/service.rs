@@ -82,15 +82,16 @@ impl WorkloadRun {
 
     /// Returns the servers at which a read, or else a write, has succeeded among `operations[first..]`.
     pub fn serving(&self, first: usize, is_read: bool) -> BTreeSet<NodeName> {
-        let mut servers = BTreeSet::new();
-        for call in self.operations.iter().skip(first) {
+        self.served(first, is_read).map(Call::asked).collect()
+    }
+
+    /// Returns the reads, or else the writes, that have succeeded among `operations[first..]`.
+    pub fn served(&self, first: usize, is_read: bool) -> impl Iterator<Item = &Call> {
+        self.operations.iter().skip(first).filter(move |call| {
             // A server that cannot write may still refuse a compare-and-set.
             let is_served = if is_read { call.shows_state() } else { call.succeeded().is_some() };
-            if is_served && self.is_read(call) == is_read {
-                servers.insert(call.asked());
-            }
-        }
-        servers
+            is_served && self.is_read(call) == is_read
+        })
     }
 
     /// Returns what `operations[first..]` lack for a goal, writes first.

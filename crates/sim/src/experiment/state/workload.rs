@@ -5,7 +5,7 @@
 //!
 //! Deliberately missing: the end of a workload, which takes time. It is in `commands/workloads.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
@@ -58,6 +58,8 @@ pub struct WorkloadRun {
     pub pace: Pace,
     /// The workload's own pace, while `load` has set another.
     own_pace: Option<Pace>,
+    /// The servers that `load` sends requests to, the next one first.
+    loaded: VecDeque<NodeName>,
     /// When the servers have passed the last `probe`.
     pub served_at: Option<Time>,
     /// For each server, the error of the last request that it did not serve, unless that request timed out.
@@ -90,6 +92,8 @@ pub struct WorkloadClient {
     pending: Option<PendingRequest>,
     /// The number of requests that the client has sent.
     requests: u64,
+    /// The index of its last request in [`WorkloadRun::operations`].
+    last_request: Option<usize>,
     /// Whether the server sent any answer to the last request, be it an error.
     pub is_answered: bool,
     /// The last request if its adapter has reported an unknown outcome, with the text of that error.
@@ -99,7 +103,7 @@ pub struct WorkloadClient {
 impl WorkloadClient {
     /// Returns a client of this server that has sent nothing yet.
     pub fn new(name: NodeName, server: NodeName) -> Self {
-        Self { name, server, pending: None, requests: 0, is_answered: true, adapter_failure: None }
+        Self { name, server, pending: None, requests: 0, last_request: None, is_answered: true, adapter_failure: None }
     }
 }
 
@@ -177,6 +181,7 @@ impl WorkloadRun {
             earlier_messages: cluster.endpoints.server_messages,
             next,
             own_pace: None,
+            loaded: VecDeque::new(),
             served_at: None,
             last_errors: BTreeMap::new(),
             rng,
@@ -185,7 +190,13 @@ impl WorkloadRun {
     }
 
     /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.
-    pub fn set_load(&mut self, rate: Option<u64>, timeout: Span, now: Time) {
+    pub fn set_load(&mut self, rate: Option<u64>, servers: Option<Vec<NodeName>>, timeout: Span, now: Time) {
+        let mut servers = servers.unwrap_or_else(|| Vec::from_iter(self.servers()));
+        // Frequent changes of the rate must not favor the first server.
+        let last_request =
+            |server| self.clients.iter().filter(|it| it.server == server).map(|it| it.last_request).max();
+        servers.sort_by_cached_key(|server| last_request(*server));
+        self.loaded = servers.into();
         let own = self.own_pace.take().unwrap_or(self.pace);
         self.own_pace = rate.is_some().then_some(own);
         self.pace = Pace { rate: rate.unwrap_or(own.rate), timeout, ..own };
@@ -208,6 +219,30 @@ impl WorkloadRun {
         self.own_pace.is_some() && self.client_nodes.is_empty() && !cluster.is_alive(self.clients[client].server)
     }
 
+    /// Returns a free client of a server. Two take turns, and the others are used only while these wait, because each
+    /// client costs a connection or a process.
+    fn free_client_of(&self, server: NodeName) -> Option<usize> {
+        let free = self.clients.iter().enumerate().filter(|(_, it)| it.server == server && it.pending.is_none());
+        free.take(2).min_by_key(|(_, client)| client.last_request).map(|(index, _)| index)
+    }
+
+    /// Returns the client that sends the next request. Under `load` the servers take turns, so that few requests reach
+    /// them all.
+    fn next_client(&mut self, cluster: &SimulatedCluster) -> Option<usize> {
+        if self.own_pace.is_none() {
+            let free: Vec<_> = (0..self.pace.clients).filter(|it| self.clients[*it].pending.is_none()).collect();
+            return (!free.is_empty()).then(|| self.rng.one_of(&free));
+        }
+        for _ in 0..self.loaded.len() {
+            let client = self.free_client_of(self.loaded[0]);
+            self.loaded.rotate_left(1);
+            if client.is_some_and(|client| !self.avoids_server(cluster, client)) {
+                return client;
+            }
+        }
+        None
+    }
+
     /// Lets a free client of a server send the next request, and returns its index in `operations`.
     pub fn probe(
         &mut self,
@@ -215,10 +250,7 @@ impl WorkloadRun {
         server: NodeName,
         timeout: Span,
     ) -> Result<Option<usize>, RunError> {
-        let is_free =
-            |client: &usize| self.clients[*client].server == server && self.clients[*client].pending.is_none();
-        let free: Vec<_> = (0..self.clients.len()).filter(is_free).collect();
-        let Some(client) = self.rng.any_of(&free) else { return Ok(None) };
+        let Some(client) = self.free_client_of(server) else { return Ok(None) };
         let request = self.workload.next(client, &mut self.rng);
         self.send(cluster, client, request, false, timeout)?;
         Ok(Some(self.operations.len() - 1))
@@ -365,6 +397,7 @@ impl WorkloadRun {
         let index = self.operations.len();
         let asking = &mut self.clients[client];
         asking.requests += 1;
+        asking.last_request = Some(index);
         let msg_id = asking.requests;
         asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout });
         let (name, server) = (asking.name, asking.server);
@@ -392,11 +425,7 @@ impl WorkloadRun {
             self.next = None;
         }
         while let Some(next) = self.next.filter(|next| *next <= now) {
-            let is_free =
-                |client: &usize| self.clients[*client].pending.is_none() && !self.avoids_server(cluster, *client);
-            let free: Vec<_> = (0..self.pace.clients).filter(is_free).collect();
-            if !free.is_empty() {
-                let client = self.rng.one_of(&free);
+            if let Some(client) = self.next_client(cluster) {
                 let request = self.workload.next(client, &mut self.rng);
                 self.ask(cluster, client, request, false)?;
                 were_any = true;
