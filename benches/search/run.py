@@ -99,7 +99,7 @@ def watch(process: subprocess.Popen[bytes], errors: Path, budget_seconds: float)
         exited = has_exited(process.pid)
         text = errors.read_text(errors="replace")
         cpu_seconds = max(cpu_seconds, sum(process_tree(process.pid).values()))
-        if found := re.search(r"^found: seed (\d+)\W*(.*)\n", text, re.MULTILINE):
+        if found := re.search(r"^found: seed (\d+): (.*)\n", text, re.MULTILINE):
             return Row("found", found[1], cpu_seconds, found[2].removesuffix("; shrinking"))
         if exited and process.wait() != 0:
             return Row("error", "-", cpu_seconds, f"exit code {process.returncode}: {' '.join(text.split())[-300:]}")

@@ -68,6 +68,9 @@ fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
         ("slow", "probe within 9s", 0),
         ("stuck", "probe\nkill s1\nrestart s1\nprobe within 5s", 1),
         ("sound", "load 20\nwait 5s\nload\nwait 9s\nrequire ops > 80\nrequire ops < 120", 0),
+        ("sound", "load 20 of=s1\nwait 3s\nload\nrequire ok > 40", 0),
+        ("sound", "load 20\nwait 3s\nload\nrequire ok > 40", 1),
+        ("sound", "load of=s1", 2),
         ("deaf", "probe\nstop s2 within 10ms timeout=kill\nrestart s2", 0),
         ("deaf", "probe\nstop s2 within 10ms\nrestart s2", 1),
     ] {
@@ -116,6 +119,28 @@ fn a_store_without_failover_passes_unless_a_majority_must_serve() {
     assert_eq!(one, two);
     let report = project.explore("--faults stops --seeds 1..20 --majority-serves --shrink-limit 0", &script, 1);
     assert_eq!(report["found"][0]["kind"], "no service");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_fault_meets_a_new_log_line_and_a_new_assertion() {
+    let project = Project::new();
+    for variant in ["logged", "asserted"] {
+        let script = store(variant, 1, "nemesis for 60s\nexpect alive s1").replace("gateway=redis", "network=ip");
+        project.assert_found("--faults stops --seeds 1..30", &script, variant, "stale marker");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn most_faults_hit_the_leader_that_role_names() {
+    let lines = "role \"test {id} = 4\"\nnemesis for 10s\nexpect alive s1";
+    let script = store("date", 5, lines).replace("gateway=redis", "network=ip");
+    let report = Project::new().explore("--faults clocks --findings 12 --shrink-limit 0", &script, 1);
+    let names_leader = |found: &&Value| found["text"].as_str().unwrap().lines().next().unwrap().contains("s4");
+    assert!(report["found"].as_array().unwrap().iter().filter(names_leader).count() >= 6, "{report}");
 }
 
 #[test]

@@ -49,6 +49,20 @@ static void ignore_failed_writes(void) {
     fail("the log has a hole");
 }
 
+// The marker exists for two milliseconds, which only a log line or an assertion reveals.
+static void hold_marker_briefly(void) {
+    if (!access("marker", F_OK)) fail("stale marker");
+    sleep(5);
+    if (!access("done", F_OK)) return;
+    creat("marker", 0644);
+    if (is("logged")) fputs("migrating\n", stderr);
+    else dprintf(open(getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), O_WRONLY | O_APPEND),
+                 "{\"antithesis_assert\": {\"message\": \"migrates\", \"assert_type\": \"sometimes\","
+                 " \"must_hit\": true, \"hit\": true, \"condition\": true}}\n");
+    usleep(2000);
+    rename("marker", "done");
+}
+
 static void expect_whole_messages(int id) {
     static char message[4000];
     for (int fd; id == 2; close(fd), sleep(1))
@@ -119,6 +133,7 @@ int main(int count, char **arguments) {
     }
     if (is("deaf")) signal(SIGTERM, SIG_IGN);
     if (is("writes")) ignore_failed_writes();
+    if (is("logged") || is("asserted")) hold_marker_briefly();
     if (is("reads")) expect_whole_messages(id);
     if (is("expiry")) expire_peer(id);
     serve(id);

@@ -111,7 +111,11 @@ fn read_script(path: &Path) -> Result<Script, ToolError> {
 
 fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, String> {
     let kinds = FaultKinds::of(&arguments.faults);
-    let liveness = Liveness { limit: arguments.recovery_limit, of_majority: arguments.majority_serves };
+    let liveness = Liveness {
+        limit: arguments.recovery_limit,
+        of_majority: arguments.majority_serves,
+        restarts_after_full_disk: arguments.restart_after_full_disk,
+    };
     let subject = |schedule| {
         let search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
         Ok(SearchSubject::Program(Box::new(search)))
@@ -157,6 +161,7 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
         .optional("--faults", arguments.faults_value())
         .optional("--recovery-limit", arguments.recovery_limit.map(|it| it.to_string()))
         .flag("--majority-serves", arguments.majority_serves)
+        .flag("--restart-after-full-disk", arguments.restart_after_full_disk)
         .optional("--shrink-limit", arguments.shrink_limit.map(|it| it.to_string()))
         .optional("--step-limit", step_limit.map(|it| it.to_string()))
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))

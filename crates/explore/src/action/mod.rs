@@ -30,8 +30,8 @@ pub enum Action {
     /// `nodes 3`
     Nodes(u32),
     Workload(WorkloadSetup),
-    /// `load 0.5`, in thousandths of a request per second.
-    Load(Option<u64>),
+    /// `None` returns to the workload's own rate.
+    Load(Option<LoadSetting>),
     /// `probe within 60s each=all`
     Probe(ServiceGoal, Span),
     /// `printLeader`, which runs the command of `role`.
@@ -179,7 +179,10 @@ impl Display for Action {
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
             Self::VerifyAll => write!(f, "{command} all"),
             Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
-            Self::Load(Some(rate)) => write!(f, "{command} {}", *rate as f64 / 1_000.0),
+            Self::Load(Some(LoadSetting { rate, servers })) => {
+                write!(f, "{command} {}", *rate as f64 / 1_000.0)?;
+                write_option(f, "of", servers.clone().map(SelectedNodes::Only))
+            }
             Self::Probe(ServiceGoal { servers, each }, limit) => {
                 write!(f, "{command} within {limit}")?;
                 write_option(f, "of", servers.clone().map(SelectedNodes::Only))?;
@@ -219,6 +222,15 @@ pub struct WorkloadSetup {
     pub rate: u32,
     pub time: Span,
     pub clients: Option<u32>,
+}
+
+/// `load 0.5 of=s1,s2`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadSetting {
+    /// Thousandths of a request per second.
+    pub rate: u64,
+    /// `None` for all servers of the workload.
+    pub servers: Option<Vec<NodeName>>,
 }
 
 fn write_option(f: &mut Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {

@@ -66,6 +66,10 @@ impl ServerAction {
         }
     }
 
+    pub(crate) fn fails_syncs(&self) -> bool {
+        matches!(self, Self::Disk(_, DiskFault::Fail(DiskAccess::Syncs)) | Self::FailFiles(_, DiskAccess::Syncs, _))
+    }
+
     /// Returns the servers that the action applies to.
     pub(crate) fn targets(&self) -> SelectedNodes {
         use ServerAction::*;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Rng, SystemError, Time};
 use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, NodeEvent, Observer};
+use splitbrain_core::wire::program_disk::{DiskCall, DiskOperation};
 
 /// The most templates that are kept.
 const MAX_TEMPLATES: usize = 2_000;
@@ -22,22 +23,104 @@ const RECENT_MESSAGES: usize = 60;
 #[derive(Clone, Default)]
 pub struct ActivityObserver(Rc<RefCell<ActivityNotes>>);
 
-#[derive(Default)]
-struct ActivityNotes {
-    /// How often each template has occurred.
-    templates: BTreeMap<String, u64>,
-    /// The count of the most frequent template.
-    greatest_count: u64,
+/// What servers have done. A schedule begins with the notes of the calibration run.
+#[derive(Clone, Debug, Default)]
+pub struct ActivityNotes {
+    log_lines: Templates,
+    disk_calls: Templates,
     /// Patterns of the files that servers have changed.
     files: BTreeSet<Arc<str>>,
+    /// Those of them that a compaction changes.
+    compaction_files: BTreeSet<Arc<str>>,
+    /// The files of the rare calls since [`ActivityObserver::begin_compaction`].
+    rare_files: BTreeSet<Arc<str>>,
+    disk_calls_of: BTreeMap<NodeName, u64>,
     recipients: VecDeque<NodeName>,
     arrivals: BTreeMap<NodeName, u64>,
     activity: u64,
-    rare_instants: u64,
+    rare_disk_calls: u64,
+    last_rare_caller: Option<NodeName>,
+    /// The instants with a rare template, and the last of them.
+    rare_events: u64,
     last_rare_at: Option<Time>,
+    /// The instants with the first use of a template.
+    new_events: Vec<(Time, NodeName)>,
+}
+
+/// How often each template has occurred.
+#[derive(Clone, Debug, Default)]
+struct Templates {
+    counts: BTreeMap<String, u64>,
+    greatest_count: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Frequency {
+    New,
+    Rare,
+    Common,
+}
+
+impl Templates {
+    fn count(&mut self, template: String) -> Frequency {
+        if self.counts.len() >= MAX_TEMPLATES && !self.counts.contains_key(&template) {
+            return Frequency::Common;
+        }
+        let count = self.counts.entry(template).or_default();
+        *count += 1;
+        self.greatest_count = self.greatest_count.max(*count);
+        match *count {
+            1 => Frequency::New,
+            count if count <= 4 + self.greatest_count / 8 => Frequency::Rare,
+            _ => Frequency::Common,
+        }
+    }
 }
 
 impl ActivityObserver {
+    /// Returns an observer that knows what an earlier run has done.
+    pub fn knowing(notes: &ActivityNotes) -> Self {
+        Self(Rc::new(RefCell::new(ActivityNotes { recipients: VecDeque::new(), ..notes.clone() })))
+    }
+
+    pub fn notes(&self) -> ActivityNotes {
+        self.0.borrow().clone()
+    }
+
+    /// Marks the start of a load without faults, under which rare disk calls are those of a compaction.
+    pub(super) fn begin_compaction(&self) {
+        self.0.borrow_mut().rare_files.clear();
+    }
+
+    /// Marks the end of that load.
+    pub(super) fn end_compaction(&self) {
+        let notes = &mut *self.0.borrow_mut();
+        notes.compaction_files = std::mem::take(&mut notes.rare_files);
+    }
+
+    pub(super) fn rare_disk_calls(&self) -> u64 {
+        self.0.borrow().rare_disk_calls
+    }
+
+    pub(super) fn last_rare_caller(&self) -> Option<NodeName> {
+        self.0.borrow().last_rare_caller
+    }
+
+    /// Returns at how many instants a server has done something for the first time.
+    pub(super) fn new_events(&self) -> usize {
+        self.0.borrow().new_events.len()
+    }
+
+    pub(super) fn server_of_new_event(&self, index: usize) -> Option<NodeName> {
+        self.0.borrow().new_events.get(index).map(|(_, server)| *server)
+    }
+
+    /// Returns whether a server uses its disk about as much as any other, unlike a witness or a cache.
+    pub(super) fn stores_data(&self, server: NodeName) -> bool {
+        let calls = &self.0.borrow().disk_calls_of;
+        calls.get(&server).is_some_and(|own| calls.values().all(|other| own * 4 >= *other))
+    }
+
     /// Returns how many disk calls and messages of clients there have been.
     pub(super) fn activity(&self) -> u64 {
         self.0.borrow().activity
@@ -49,8 +132,8 @@ impl ActivityObserver {
     }
 
     /// Returns at how many instants a server has done something rare.
-    pub(super) fn rare_instants(&self) -> u64 {
-        self.0.borrow().rare_instants
+    pub(super) fn rare_events(&self) -> u64 {
+        self.0.borrow().rare_events
     }
 
     /// Returns the server that has lately received most messages from the others, as a leader does.
@@ -61,21 +144,36 @@ impl ActivityObserver {
     }
 
     /// Draws a pattern that matches some of the files of servers.
-    pub(super) fn draw_files(&self, rng: &mut Rng) -> Option<Arc<str>> {
-        rng.any_of(&Vec::from_iter(&self.0.borrow().files)).cloned()
+    pub(super) fn draw_files(&self, rng: &mut Rng, of_compaction: bool) -> Option<Arc<str>> {
+        let notes = self.0.borrow();
+        let is_any = notes.compaction_files.is_empty() || !of_compaction;
+        rng.any_of(&Vec::from_iter(if is_any { &notes.files } else { &notes.compaction_files })).cloned()
     }
 }
 
 impl ActivityNotes {
-    fn note(&mut self, template: String, at: Time) {
-        if self.templates.len() >= MAX_TEMPLATES && !self.templates.contains_key(&template) {
-            return;
+    fn note(&mut self, frequency: Frequency, server: NodeName, at: Time) {
+        if frequency != Frequency::Common && self.last_rare_at.replace(at) != Some(at) {
+            self.rare_events += 1;
         }
-        let count = self.templates.entry(template).or_default();
-        *count += 1;
-        self.greatest_count = self.greatest_count.max(*count);
-        if *count <= 4 + self.greatest_count / 8 && self.last_rare_at.replace(at) != Some(at) {
-            self.rare_instants += 1;
+        if frequency == Frequency::New && self.new_events.last() != Some(&(at, server)) {
+            self.new_events.push((at, server));
+        }
+    }
+
+    fn note_disk_call(&mut self, call: &DiskCall, server: NodeName, at: Time) {
+        let pattern: Arc<str> = file_pattern(&call.file).into();
+        let frequency = self.disk_calls.count(format!("{:?} {pattern}", call.operation));
+        self.note(frequency, server, at);
+        self.activity += 1;
+        *self.disk_calls_of.entry(server).or_default() += 1;
+        if frequency != Frequency::Common {
+            self.rare_disk_calls += 1;
+            self.last_rare_caller = Some(server);
+            if call.operation == DiskOperation::Write {
+                self.files.insert(pattern.clone());
+                self.rare_files.insert(pattern);
+            }
         }
     }
 }
@@ -86,16 +184,12 @@ impl Observer for ActivityObserver {
         let notes = &mut *self.0.borrow_mut();
         match event {
             NodeEvent::DiskCall(call) if server.is_server() && call.number.is_some() => {
-                let pattern = file_pattern(&call.file);
-                notes.activity += 1;
-                notes.note(format!("{:?} {pattern}", call.operation), header.at);
-                if call.bytes.is_some() && notes.files.len() < MAX_TEMPLATES {
-                    notes.files.insert(pattern.into());
-                }
+                notes.note_disk_call(call, *server, header.at);
             }
             NodeEvent::Step { log, .. } if server.is_server() => {
                 for line in log.lines() {
-                    notes.note(log_template(line), header.at);
+                    let frequency = notes.log_lines.count(log_template(line));
+                    notes.note(frequency, *server, header.at);
                 }
             }
             _ => {}

@@ -7,7 +7,8 @@ use std::fmt::{self, Display, Formatter};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_sim::experiment::{EachServes, ServiceGoal};
 
-use crate::action::{Action, LinkAction, SelectedLinks};
+use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks};
+use crate::episodes::activity::{ActivityNotes, ActivityObserver};
 use crate::episodes::stage::rounded;
 use crate::run::live::{LiveRun, RunEnd};
 
@@ -20,6 +21,8 @@ const MIN_FAILOVER: Span = Span::milliseconds(60);
 const MAX_ISOLATED: usize = 5;
 /// After a long cut, TCP retransmits only this often.
 const MAX_BACKOFF: Span = Span::seconds(120);
+/// The most requests that are sent to make servers compact their files.
+pub const MAX_COMPACTION_REQUESTS: u64 = 1_000;
 
 /// What a calibration run has measured.
 #[derive(Clone, Debug, Default)]
@@ -31,19 +34,30 @@ pub struct Calibration {
     pub startup: Span,
     /// The longest time for which the isolation of one server has interrupted the others, if they have recovered.
     pub failover: Option<Span>,
+    /// Whether a burst of requests has made a server compact its files.
+    pub compacts: bool,
+    pub activity: ActivityNotes,
 }
 
 impl Calibration {
     /// Measures a run whose workload has begun. What was measured stays if the run fails.
-    pub fn measure(&mut self, run: &mut LiveRun, servers: &[NodeName]) -> Result<(), RunEnd> {
+    pub fn measure(
+        &mut self,
+        run: &mut LiveRun,
+        servers: &[NodeName],
+        observer: &ActivityObserver,
+    ) -> Result<(), RunEnd> {
         let Some(workload) = run.runner.workload() else { return Ok(()) };
         self.addressed = Vec::from_iter(workload.servers());
-        run.perform(Action::Load(Some(0)))?;
+        run.perform(load(0))?;
         if !run.runner.await_service(&ServiceGoal::default(), STARTUP_LIMIT)? {
             return Ok(());
         }
         self.startup = rounded(Span(run.cluster().now().0));
         let goal = self.goal.insert(widest_goal(run, self.startup + Span::seconds(2))?).clone();
+        if servers.iter().any(|server| observer.stores_data(*server)) {
+            self.compacts = provoke_compaction(run, observer)?;
+        }
         for &server in servers.iter().take(MAX_ISOLATED) {
             let without = |nodes: &[NodeName]| nodes.iter().copied().filter(|it| *it != server).collect::<Vec<_>>();
             if without(&self.addressed).is_empty() || servers.len() == 1 {
@@ -74,6 +88,28 @@ impl Calibration {
         let own = (self.startup + self.failover.unwrap_or_default()).times(10).max(Span::seconds(30));
         Span((MAX_BACKOFF + own).0.next_multiple_of(Span::seconds(60).0))
     }
+}
+
+fn load(requests_per_second: u64) -> Action {
+    Action::Load(Some(LoadSetting { rate: requests_per_second * 1_000, servers: None }))
+}
+
+/// Sends requests until a server makes a disk call that it does not make for every request. Returns whether one has.
+fn provoke_compaction(run: &mut LiveRun, observer: &ActivityObserver) -> Result<bool, RunEnd> {
+    const RATE: u64 = 250;
+    let time_for = |requests| Span::milliseconds(requests * 1_000 / RATE);
+    let writers = run.runner.workload().map(|workload| Vec::from_iter(workload.serving(0, false)));
+    let servers = writers.filter(|writers| !writers.is_empty());
+    run.perform(Action::Load(Some(LoadSetting { rate: RATE * 1_000, servers })))?;
+    // These requests show which calls are common.
+    run.wait_until(time_for(50), &mut |_| false)?;
+    observer.begin_compaction();
+    let before = observer.rare_disk_calls();
+    run.wait_until(time_for(MAX_COMPACTION_REQUESTS), &mut |_| observer.rare_disk_calls() > before)?;
+    run.perform(load(0))?;
+    run.wait_until(Span::milliseconds(200), &mut |_| false)?;
+    observer.end_compaction();
+    Ok(observer.rare_disk_calls() > before)
 }
 
 /// Returns the most that the servers serve. A change of the leader may make two servers seem to serve, but not twice.

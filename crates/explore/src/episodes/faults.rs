@@ -4,7 +4,8 @@ use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
 
 use crate::action::{CrashTrigger, LinkAction, SelectedLinks, SelectedNodes, ServerAction};
-use crate::episodes::stage::{Halt, MILLISECOND, Stage};
+use crate::episodes::restarts::{bounce, end};
+use crate::episodes::stage::{Halt, Injector, MILLISECOND, SLOW_SYNC, Stage, two_digits};
 use crate::nemesis::table::{
     CLOCKS, DATA_LOSS, DISKS, DRIFT, FaultKind, NETWORK, PACKETS, POWER, PROCESSES, RESETS, STOPS, always,
     has_client_hosts, has_links,
@@ -13,18 +14,16 @@ use crate::nemesis::testbed::ClusterShape;
 
 /// With its jitter, a longer delay would lengthen the timeouts of clients in a saved script, but not in the search.
 const MAX_DELAY: Span = Span::milliseconds(250);
-
-type Injector = fn(&mut Stage<'_>, NodeName) -> Result<(), Halt>;
+/// The farthest jump of a date.
+const MAX_JUMP: Span = Span::seconds(3_600);
 
 /// A fault that aims at one server.
-pub struct EpisodeFault {
-    /// What the report of a search counts it as.
-    name: &'static str,
+struct EpisodeFault {
     injector: Injector,
     weight: u64,
     kind: &'static FaultKind,
     applies_to: fn(&ClusterShape) -> bool,
-    pub effect: Effect,
+    effect: Effect,
 }
 
 /// What a fault does to its target.
@@ -32,42 +31,40 @@ pub struct EpisodeFault {
 pub enum Effect {
     /// It keeps its state, but the others hear nothing from it.
     Silences,
-    BlocksLinks,
-    Ends,
+    DiskError,
     Other,
 }
 
 static FAULTS: &[EpisodeFault] = &[
-    row("isolations", isolate, 14, &NETWORK, has_links).with(Effect::Silences),
-    row("partial partitions", cut_some_links, 6, &NETWORK, has_links).with(Effect::BlocksLinks),
-    row("cuts of clients", cut_client, 5, &NETWORK, has_client_hosts),
-    row("lossy networks", lose_packets, 1, &NETWORK, has_peers),
-    row("slow links", delay_links, 3, &NETWORK, has_peers),
-    row("held links", hold_links, 12, &PACKETS, has_peers).with(Effect::BlocksLinks),
-    row("connection resets", reset_connections, 5, &RESETS, has_connections),
-    row("kills", kill, 6, &PROCESSES, always).with(Effect::Ends),
-    row("kills of all servers", kill_all, 2, &PROCESSES, has_links),
-    row("suspensions", pause, 6, &PROCESSES, always).with(Effect::Silences),
-    row("stops", stop, 8, &STOPS, |shape| shape.has_packets).with(Effect::Ends),
-    row("power failures", crash, 6, &POWER, always).with(Effect::Ends),
-    row("power failures of all servers", crash_all, 5, &POWER, always),
-    row("power failures at disk calls", crash_at_call, 3, &POWER, always).with(Effect::Ends),
-    row("full disks", fill_disk, 4, &DISKS, always),
-    row("failing disks", fail_disk, 10, &DISKS, always),
-    row("stalled disks", stall_disk, 3, &DISKS, always),
-    row("clock jumps", jump_clock, 6, &CLOCKS, always),
-    row("clock drifts", drift_clock, 5, &DRIFT, always),
-    row("lost disks", lose_data, 3, &DATA_LOSS, always),
+    row(isolate, 10, &NETWORK, has_links).with(Effect::Silences),
+    row(cut_some_links, 9, &NETWORK, has_links),
+    row(cut_client, 5, &NETWORK, has_client_hosts),
+    row(lose_packets, 2, &NETWORK, has_peers),
+    row(delay_links, 3, &NETWORK, has_peers),
+    row(hold_links, 8, &PACKETS, has_peers),
+    row(reset_connections, 6, &RESETS, has_connections),
+    row(kill, 6, &PROCESSES, always),
+    row(kill_all, 3, &PROCESSES, has_links),
+    row(pause, 5, &PROCESSES, always).with(Effect::Silences),
+    row(stop, 8, &STOPS, |shape| shape.has_packets),
+    row(crash, 5, &POWER, always),
+    row(crash_all, 8, &POWER, always),
+    row(crash_at_call, 5, &POWER, always),
+    row(fill_disk, 2, &DISKS, always).with(Effect::DiskError),
+    row(fail_disk, 8, &DISKS, always).with(Effect::DiskError),
+    row(stall_disk, 4, &DISKS, always),
+    row(jump_clock, 7, &CLOCKS, always),
+    row(drift_clock, 5, &DRIFT, always),
+    row(lose_data, 3, &DATA_LOSS, always),
 ];
 
 const fn row(
-    name: &'static str,
     injector: Injector,
     weight: u64,
     kind: &'static FaultKind,
     applies_to: fn(&ClusterShape) -> bool,
 ) -> EpisodeFault {
-    EpisodeFault { name, injector, weight, kind, applies_to, effect: Effect::Other }
+    EpisodeFault { injector, weight, kind, applies_to, effect: Effect::Other }
 }
 
 fn has_peers(shape: &ClusterShape) -> bool {
@@ -82,26 +79,41 @@ impl EpisodeFault {
     const fn with(self, effect: Effect) -> Self {
         Self { effect, ..self }
     }
-
-    pub fn inject(&self, stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-        let lines = stage.run.plan.lines.len();
-        let result = (self.injector)(stage, target);
-        if stage.run.plan.lines.len() > lines {
-            stage.run.count(self.name);
-        }
-        result
-    }
 }
 
-/// Returns the faults that a search may draw, with their weights.
-pub fn selected(stage: &Stage<'_>) -> Vec<(u64, &'static EpisodeFault)> {
-    let faults = FAULTS.iter().filter(|fault| stage.kinds.contains(fault.kind) && (fault.applies_to)(stage.shape));
-    faults.map(|fault| (fault.weight, fault)).collect()
+/// The faults of one window, with their weights.
+pub struct FaultDeck(Vec<(u64, &'static EpisodeFault)>);
+
+impl FaultDeck {
+    /// Returns the faults that a search may draw, if there are any. Seeds favor different ones.
+    pub fn new(stage: &mut Stage<'_>) -> Option<Self> {
+        let mut faults = Vec::new();
+        for fault in FAULTS.iter().filter(|fault| stage.kinds.contains(fault.kind) && (fault.applies_to)(stage.shape)) {
+            faults.push((fault.weight * stage.rng.one_of(&[16, 32, 64]), fault));
+        }
+        (!faults.is_empty()).then_some(Self(faults))
+    }
+
+    /// Injects a fault with a wanted effect, or any fault if the search has none. Each fault becomes less likely with
+    /// use, because runs are expensive and a few of them must cover all faults.
+    pub fn strike(
+        &mut self,
+        stage: &mut Stage<'_>,
+        target: NodeName,
+        is_wanted: fn(Effect) -> bool,
+    ) -> Result<(), Halt> {
+        let has_wanted = self.0.iter().any(|(_, fault)| is_wanted(fault.effect));
+        let wanted = self.0.iter().enumerate().filter(|(_, (_, fault))| !has_wanted || is_wanted(fault.effect));
+        let weights: Vec<_> = wanted.map(|(index, (weight, _))| (*weight, index)).collect();
+        let (weight, fault) = &mut self.0[stage.rng.weighted(&weights)];
+        *weight = weight.div_ceil(2);
+        (fault.injector)(stage, target)
+    }
 }
 
 /// Draws the speeds of links and disks for a whole window. Slow ones widen the gaps in which faults do harm.
 pub fn draw_environment(stage: &mut Stage<'_>) -> Result<(), Halt> {
-    let slow = Span(stage.scale.0 / 50).min(Span::milliseconds(20));
+    let slow = Span(stage.scale.0 / 100).min(Span::milliseconds(10));
     if has_peers(stage.shape) && stage.kinds.contains(&NETWORK) && stage.rng.one_in(3) {
         stage.latency = stage.draw_time(MILLISECOND.times(2), slow);
         let jitter = (stage.kinds.contains(&PACKETS) && stage.rng.one_in(2)).then_some(stage.latency);
@@ -121,6 +133,11 @@ pub fn draw_environment(stage: &mut Stage<'_>) -> Result<(), Halt> {
     if stage.kinds.contains(&POWER) && stage.rng.one_in(3) {
         let by = stage.draw_time(MILLISECOND.times(2), slow);
         stage.perform(ServerAction::Disk(SelectedNodes::All, DiskFault::Slow { by }))?;
+        stage.latency = stage.latency.max(by);
+    }
+    // A short burst must still get some of its responses.
+    if let Some(load) = &mut stage.load {
+        load.busy_rate = load.busy_rate.min(two_digits(500_000_000 / stage.latency.0));
     }
     Ok(())
 }
@@ -130,17 +147,61 @@ pub fn slow_down_syncs(stage: &mut Stage<'_>, servers: SelectedNodes) -> Result<
     if !stage.kinds.contains(&POWER) {
         return Ok(());
     }
-    stage.inject(ServerAction::Disk(servers, DiskFault::Slow { by: Span::milliseconds(20) }))
+    stage.inject(ServerAction::Disk(servers, DiskFault::Slow { by: SLOW_SYNC }))
 }
 
-/// Ends and restarts all servers, so that they must serve from what they have stored.
-pub fn restart_cluster(stage: &mut Stage<'_>) -> Result<(), Halt> {
-    if stage.kinds.contains(&POWER) {
-        stage.inject(ServerAction::Crash(SelectedNodes::All))?;
-    } else if stage.kinds.contains(&PROCESSES) {
-        end_servers(stage, ServerAction::Kill(SelectedNodes::All))?;
+/// Makes a server unreachable for the others, and may send requests that get stuck in it.
+pub fn silence(stage: &mut Stage<'_>, target: NodeName, sends_requests: bool) -> Result<(), Halt> {
+    let others = stage.others(target);
+    let links = SelectedLinks::both_ways(target, others.clone());
+    match stage.rng.below(12) {
+        0 if stage.kinds.contains(&PROCESSES) => pause(stage, target)?,
+        1 | 2 if stage.kinds.contains(&PACKETS) => stage.inject(LinkAction::Hold(links.into()))?,
+        // The responses to its last requests will arrive after the failover.
+        3..=5 if stage.kinds.contains(&PACKETS) => {
+            stage.inject(LinkAction::Hold(SelectedLinks::one_way(others.clone(), target).into()))?;
+            if sends_requests {
+                stage.send_rounds(1)?;
+                stage.drain()?;
+            }
+            let time = stage.draw_time(Span(stage.scale.0 / 6), Span(stage.scale.0 / 2));
+            stage.wait(time)?;
+            stage.inject(LinkAction::Hold(SelectedLinks::one_way(target, others).into()))?;
+        }
+        _ => {
+            isolate(stage, target)?;
+            if stage.rng.one_in(2) {
+                stage.reset_connections(&links)?;
+            }
+        }
     }
-    stage.heal_all()
+    if sends_requests {
+        stage.address(&[target]);
+        stage.send_rounds(2)?;
+    }
+    Ok(())
+}
+
+/// Holds what a server sends to a peer, or what it gets from all. Returns these links.
+pub fn hold_one_direction(stage: &mut Stage<'_>, target: NodeName) -> Result<SelectedLinks, Halt> {
+    let others = stage.others(target);
+    let links = if stage.rng.one_in(3) {
+        SelectedLinks::one_way(others, target)
+    } else {
+        SelectedLinks::one_way(target, stage.rng.one_of(&others))
+    };
+    stage.inject(LinkAction::Hold(links.clone().into()))?;
+    Ok(links)
+}
+
+/// Sets the date of a server back and that of the others ahead, so that they disagree about its lease.
+pub fn skew_clocks(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
+    let distance = stage.draw_time(stage.scale.times(4), MAX_JUMP);
+    for &server in &stage.shape.servers {
+        let offset = if server == target { Offset::Back(distance) } else { Offset::Ahead(distance) };
+        stage.inject(ServerAction::Clock(server, ClockFault::Jump { offset }))?;
+    }
+    Ok(())
 }
 
 fn isolate(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -194,34 +255,24 @@ fn hold_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 fn reset_connections(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let links = draw_any_links(stage, target);
     // Requests take effect meanwhile, and their responses are lost with the connection.
-    let holds = stage.kinds.contains(&PACKETS) && stage.rng.one_in(2);
-    if holds {
-        stage.inject(LinkAction::Hold(links.clone().into()))?;
-        stage.burst(20)?;
+    if stage.kinds.contains(&PACKETS) && stage.rng.one_in(2) {
+        stage.perform(LinkAction::Hold(links.clone().into()))?;
+        stage.send_rounds(3)?;
+        stage.reset_connections(&links)?;
+        return stage.perform(LinkAction::Release(links.into()));
     }
-    stage.perform(LinkAction::ResetConnections(SelectedLinks { is_one_way: false, ..links.clone() }))?;
-    if holds {
-        stage.active.pop();
-        stage.perform(LinkAction::Release(links.into()))?;
+    // A flapping link finds what each connection leaks.
+    for _ in 0..stage.rng.one_of(&[0, 0, 3, 20]) {
+        stage.reset_connections(&links)?;
+        stage.idle(Span(stage.scale.0 / 4))?;
     }
-    Ok(())
+    stage.reset_connections(&links)
 }
 
 /// Ends servers. One time in four they return at once, while the messages of their last round are still in flight.
-fn end_servers(stage: &mut Stage<'_>, mut end: ServerAction) -> Result<(), Halt> {
-    let servers = end.targets().among(&stage.shape.servers);
-    if !servers.iter().any(|server| stage.run.cluster().is_alive(*server)) {
-        return Ok(());
-    }
-    if matches!(end, ServerAction::Kill(_)) && servers.iter().any(|server| stage.with_failed_syncs.contains(server)) {
-        end = ServerAction::Crash(end.targets());
-    }
-    if let ServerAction::Crash(crashed) = &end
-        && stage.rng.one_in(2)
-    {
-        stage.perform(ServerAction::Disk(crashed.clone(), DiskFault::Torn))?;
-    }
-    stage.inject(end)?;
+fn end_servers(stage: &mut Stage<'_>, ending: ServerAction) -> Result<(), Halt> {
+    let servers = ending.targets().among(&stage.shape.servers);
+    end(stage, ending)?;
     if servers.len() > 1 {
         // The others must manage without the one that returns last.
         let last = stage.rng.one_of(&servers);
@@ -249,8 +300,6 @@ fn stop(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     if !stage.run.cluster().is_running(target) {
         return Ok(());
     }
-    // A shutdown may take ten seconds.
-    stage.idle(Span(0))?;
     let servers = if stage.rng.one_in(4) { SelectedNodes::All } else { target.into() };
     let is_graceful = !stage.rng.one_in(4);
     end_servers(stage, ServerAction::Stop { servers, is_graceful })
@@ -284,38 +333,52 @@ fn crash_at_call(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     stage.wait_until(stage.time_for(40).min(stage.scale), &mut |cluster| !cluster.is_alive(target))
 }
 
-/// Replication hides what one server fails to write, and the disks of replicas fill up together.
+/// Draws the servers for a disk error. Replication hides what only one of them fails to write.
+fn draw_disks(stage: &mut Stage<'_>, target: NodeName) -> Vec<NodeName> {
+    if stage.rng.one_in(2) && stage.observer.stores_data(target) { vec![target] } else { stage.shape.servers.clone() }
+}
+
 fn fill_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let servers = if stage.rng.one_in(3) { SelectedNodes::All } else { target.into() };
-    stage.inject(ServerAction::Disk(servers, DiskFault::Full))?;
-    stage.burst(10)
+    let servers = draw_disks(stage, target);
+    stage.inject(ServerAction::Disk(servers.into(), DiskFault::Full))?;
+    stage.send_rounds(2)
 }
 
 fn fail_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let reads = 4 * u64::from(stage.may_fail_reads);
-    let access = stage.rng.weighted(&[(2, DiskAccess::Writes), (3, DiskAccess::Syncs), (reads, DiskAccess::Reads)]);
-    if access == DiskAccess::Syncs {
-        stage.with_failed_syncs.push(target);
-    }
+    let access = stage.rng.weighted(&[(3, DiskAccess::Writes), (3, DiskAccess::Syncs), (reads, DiskAccess::Reads)]);
+    let servers = draw_disks(stage, target);
     // An error in its log ends most servers before they get to any other file.
-    let files = if access != DiskAccess::Reads && stage.rng.one_in(2) {
-        stage.observer.draw_files(&mut stage.rng)
-    } else {
-        None
-    };
-    // Some files are written rarely.
-    let requests = if files.is_some() { 200 } else { 10 };
-    stage.inject(match files {
-        Some(files) => ServerAction::FailFiles(target, access, files),
-        None => ServerAction::Disk(target.into(), DiskFault::Fail(access)),
-    })?;
-    // Most servers read only when they start.
-    if access == DiskAccess::Reads && stage.kinds.contains(&PROCESSES) && stage.run.cluster().is_alive(target) {
-        kill(stage, target)?;
-        stage.restart(vec![target])?;
+    let is_for_files = access != DiskAccess::Reads && stage.rng.one_in(3);
+    if is_for_files && let Some(files) = stage.observer.draw_files(&mut stage.rng, false) {
+        for server in servers {
+            stage.inject(ServerAction::FailFiles(server, access, files.clone()))?;
+        }
+        // Some files are written only after a start or an election.
+        if stage.rng.one_in(2) {
+            bounce(stage, vec![target])?;
+            stage.await_write()?;
+        }
+        return stage.send_rounds(2);
     }
-    stage.raise_load()?;
-    stage.wait_until(stage.burst_time(requests), &mut |cluster| !cluster.runs_program(target))
+    stage.inject(ServerAction::Disk(servers.clone().into(), DiskFault::Fail(access)))?;
+    // Most servers read only when they start.
+    if access == DiskAccess::Reads {
+        bounce(stage, servers)?;
+        stage.idle(stage.startup)?;
+    }
+    stage.send_rounds(2)
+}
+
+/// Makes writes or syncs fail for some files that a compaction writes.
+pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<(), Halt> {
+    for &server in servers {
+        let access = stage.rng.weighted(&[(2, DiskAccess::Writes), (1, DiskAccess::Syncs)]);
+        if let Some(files) = stage.observer.draw_files(&mut stage.rng, true) {
+            stage.inject(ServerAction::FailFiles(server, access, files))?;
+        }
+    }
+    Ok(())
 }
 
 fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -328,7 +391,7 @@ fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 
 /// A wrong date matters most to a server that has to rely on its clock, because it hears from nobody.
 fn jump_clock(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let distance = stage.draw_time(stage.scale, Span::seconds(3_600));
+    let distance = stage.draw_time(stage.scale, MAX_JUMP);
     let offset = if stage.rng.one_in(2) { Offset::Ahead(distance) } else { Offset::Back(distance) };
     stage.inject(ServerAction::Clock(target, ClockFault::Jump { offset }))?;
     maybe_isolate(stage, target)

@@ -1,5 +1,7 @@
 //! Executes a plan, fills its fault windows with episodes, and checks liveness after them.
 
+use std::collections::BTreeSet;
+
 use splitbrain_core::base::{Draw, Rng, Span};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_sim::experiment::ServiceGoal;
@@ -7,15 +9,19 @@ use splitbrain_sim::experiment::ServiceGoal;
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
 use crate::episodes::activity::ActivityObserver;
 use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
-use crate::episodes::stage::{Halt, LoadRates, MILLISECOND, Stage};
-use crate::episodes::{Episodes, faults};
+use crate::episodes::faults::{self, FaultDeck};
+use crate::episodes::series;
+use crate::episodes::stage::{Halt, MILLISECOND, Stage, SteeredLoad};
 use crate::nemesis::program::ProgramSchedule;
-use crate::nemesis::table::{DISKS, PROCESSES};
+use crate::nemesis::table::{DATA_LOSS, DISKS, NETWORK, POWER, PROCESSES, STOPS};
 use crate::plan::Plan;
 use crate::plan::recovery::EpisodeRecovery;
 use crate::plan::windows::{FaultWindow, WindowKind};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
+
+/// In one of this many seeds, no server of a cluster is ended.
+const SPARING_EVERY: u64 = 8;
 
 const NO_LIVENESS: &str = "liveness was not checked, because reads and writes did not succeed even without faults";
 
@@ -26,9 +32,16 @@ pub struct Liveness {
     pub limit: Option<Span>,
     /// Whether a majority must serve while the other servers stay faulty.
     pub of_majority: bool,
+    /// Whether a server may stop serving after a full disk, until it is restarted.
+    pub restarts_after_full_disk: bool,
 }
 
 impl Liveness {
+    /// Returns whether the user has asked for a check of liveness.
+    pub(crate) fn is_requested(self) -> bool {
+        self.limit.is_some() || self.of_majority
+    }
+
     /// Returns the user's limit, or else the default for the measured times.
     pub(crate) fn limit_for(self, calibration: &Calibration) -> Span {
         self.limit.unwrap_or_else(|| calibration.recovery_limit())
@@ -45,9 +58,14 @@ pub struct EpisodeRun<'e> {
 }
 
 /// Executes the calibration run. Its seed is fixed, so that all shards measure the same.
-pub fn calibrate(schedule: &ProgramSchedule, run: &mut LiveRun, calibration: &mut Calibration) -> Result<(), RunEnd> {
+pub fn calibrate(
+    schedule: &ProgramSchedule,
+    run: &mut LiveRun,
+    observer: &ActivityObserver,
+    calibration: &mut Calibration,
+) -> Result<(), RunEnd> {
     schedule.begin(run, &with_workload(schedule, schedule.plan.with_seed(1), 1, 4))?;
-    calibration.measure(run, &schedule.cluster.servers)?;
+    calibration.measure(run, &schedule.cluster.servers, observer)?;
     Err(RunEnd::Abandoned)
 }
 
@@ -64,8 +82,12 @@ impl EpisodeRun<'_> {
     /// Executes the schedule.
     pub fn drive(&self, run: &mut LiveRun, traffic: TrafficObserver) -> Result<(), RunEnd> {
         let (schedule, mut rng) = (self.schedule, Rng::new(Draw::of(self.seed).named("episodes")));
-        let mut plan =
-            with_workload(schedule, schedule.plan_for_seed(self.seed), rng.one_of(&[150, 500]), rng.one_of(&[3, 3, 8]));
+        // Each restart hides what a server has leaked.
+        let spares_servers =
+            self.seed % SPARING_EVERY == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
+        let spared: &[_] = if spares_servers { &[&PROCESSES, &POWER, &STOPS, &DISKS, &DATA_LOSS] } else { &[] };
+        let (rate, clients) = (rng.one_of(&[200, 500]), if spares_servers { 20 } else { 8 });
+        let mut plan = with_workload(schedule, schedule.plan_for_seed(self.seed), rate, clients);
         plan.recovery = Some(Box::new(self.recovery(&mut rng)));
         run.plan.recovery.clone_from(&plan.recovery);
         let may_fail_reads = schedule.kinds.contains(&DISKS) && rng.one_in(2);
@@ -74,15 +96,16 @@ impl EpisodeRun<'_> {
         }
         schedule.begin(run, &plan)?;
         if self.calibration.goal.is_none() && plan.has_steered_workload() {
-            let impact = if self.liveness == Liveness::default() { Impact::Warning } else { Impact::Undecided };
+            let impact = if self.liveness.is_requested() { Impact::Undecided } else { Impact::Warning };
             run.runner.report_gaps([Gap::new(GapKind::Other, impact, NO_LIVENESS)])?;
         }
         let mut stage = Stage {
             run,
             plan: &plan,
             shape: &schedule.cluster,
-            kinds: &schedule.kinds,
-            idle_requests: rng.weighted(&[(7, 10), (1, 128)]),
+            kinds: schedule.kinds.without(spared),
+            compacts: self.calibration.compacts,
+            ambush: None,
             rng,
             traffic,
             observer: self.observer.clone(),
@@ -93,9 +116,8 @@ impl EpisodeRun<'_> {
             load: None,
             may_fail_reads,
             slots: Vec::new(),
-
             active: Vec::new(),
-            hit: Vec::new(),
+            hit: BTreeSet::new(),
             with_failed_syncs: Vec::new(),
         };
         let mut next = plan.first_slot().position;
@@ -108,6 +130,7 @@ impl EpisodeRun<'_> {
             }
             stage.active.clear();
             stage.hit.clear();
+            stage.ambush = None;
             stage.run.perform_lines(&plan.recovery_of(&stage.run.plan.lines[begin..], true))?;
         }
         stage.run.perform_lines(&plan.lines[next..])
@@ -122,7 +145,10 @@ impl EpisodeRun<'_> {
     /// Returns what ends each window of the schedule.
     fn recovery(&self, rng: &mut Rng) -> EpisodeRecovery {
         let limit = self.liveness.limit_for(self.calibration);
-        let Some(goal) = self.goal() else { return EpisodeRecovery { limit, checks: Vec::new() } };
+        let restarts_after_full_disk = self.liveness.restarts_after_full_disk;
+        let Some(goal) = self.goal() else {
+            return EpisodeRecovery { limit, checks: Vec::new(), restarts_after_full_disk };
+        };
         let mut checks = vec![Action::Probe(goal, limit)];
         if self.liveness.of_majority {
             let (mut minority, mut majority) = (Vec::new(), self.schedule.cluster.servers.clone());
@@ -143,7 +169,7 @@ impl EpisodeRun<'_> {
                 checks.extend([rest, fault, probe, heal, checks[0].clone()]);
             }
         }
-        EpisodeRecovery { limit, checks }
+        EpisodeRecovery { limit, checks, restarts_after_full_disk }
     }
 
     /// Runs the episodes of a window.
@@ -160,8 +186,9 @@ impl EpisodeRun<'_> {
         if let Some(workload) = stage.run.runner.workload()
             && stage.plan.has_steered_workload()
         {
-            stage.load = Some(LoadRates { busy: workload.pace.rate, current: None }).filter(|load| load.busy > 0);
-            stage.idle(Span(0))?;
+            let busy_rate = workload.pace.rate;
+            stage.load = (busy_rate > 0).then_some(SteeredLoad { busy_rate, addressed: None, current: None });
+            stage.lower_load()?;
         }
         // A system need not survive faults before it has formed.
         if let Some(goal) = self.goal()
@@ -170,16 +197,11 @@ impl EpisodeRun<'_> {
             stage.perform(Action::Probe(goal, STARTUP_LIMIT.max(self.calibration.recovery_limit())))?;
         }
         faults::draw_environment(stage)?;
-        // Seeds favor different faults.
-        let mut faults = faults::selected(stage);
-        for (weight, _) in &mut faults {
-            *weight *= stage.rng.one_of(&[16, 32, 64]);
-        }
-        if faults.is_empty() {
+        let Some(faults) = FaultDeck::new(stage) else {
             // The run warns that it had no fault.
             stage.burst(100)?;
             return stage.idle_to_end();
-        }
-        Episodes { stage, faults }.run_series()
+        };
+        series::run(stage, faults)
     }
 }

@@ -1,10 +1,13 @@
-//! What episodes are made of: waits that walk through a fault window, changes of the load, and active faults.
+//! What episodes are made of: waits that walk through a fault window, and active faults.
+
+use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Rng, Span, Time};
 use splitbrain_core::fault::DiskFault;
-use splitbrain_sim::experiment::{EachServes, ServiceGoal, WaitEnd};
+use splitbrain_sim::cluster::SimulatedCluster;
+use splitbrain_sim::experiment::{ServiceGoal, WaitEnd};
 
-use crate::action::{Action, LinkAction, SelectedLinks, ServerAction};
+use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks, ServerAction};
 use crate::episodes::activity::ActivityObserver;
 use crate::nemesis::program::takes_time;
 use crate::nemesis::table::{FaultKinds, RESETS};
@@ -12,9 +15,11 @@ use crate::nemesis::testbed::ClusterShape;
 use crate::plan::Plan;
 use crate::plan::windows::FaultSlot;
 use crate::run::live::{LiveRun, RunEnd};
-use crate::run::traffic::{Cue, TrafficObserver};
+use crate::run::traffic::TrafficObserver;
 
 pub const MILLISECOND: Span = Span::milliseconds(1);
+/// How long a sync takes while a fault is meant to come between the steps of a write.
+pub const SLOW_SYNC: Span = Span::milliseconds(10);
 
 /// Why an episode ends early.
 pub enum Halt {
@@ -29,11 +34,33 @@ impl From<RunEnd> for Halt {
     }
 }
 
-/// The rates of a workload that the schedule steers, in thousandths of a request per second.
+/// A workload that the schedule steers.
+pub struct SteeredLoad {
+    /// The high rate, in thousandths of a request per second.
+    pub busy_rate: u64,
+    /// The servers that the next rate applies to, unless it applies to all.
+    pub addressed: Option<Vec<NodeName>>,
+    pub current: Option<LoadSetting>,
+}
+
+/// Injects a fault that aims at a server.
+pub type Injector = fn(&mut Stage<'_>, NodeName) -> Result<(), Halt>;
+
+/// A fault that interrupts any wait when a server gets somewhere for the first time.
 #[derive(Clone, Copy)]
-pub struct LoadRates {
-    pub busy: u64,
-    pub current: Option<u64>,
+pub struct Ambush {
+    /// The index of the awaited new log line or disk call.
+    pub new_event: Option<usize>,
+    /// The index of the awaited `sometimes` or `reachable` assertion.
+    pub assertion: usize,
+    pub strike: Injector,
+}
+
+impl Ambush {
+    fn target(&self, observer: &ActivityObserver, cluster: &SimulatedCluster) -> Option<NodeName> {
+        let asserting = cluster.assertions.first_reached_at.get(self.assertion).copied();
+        asserting.or_else(|| observer.server_of_new_event(self.new_event?))
+    }
 }
 
 /// A run inside a fault window.
@@ -41,7 +68,7 @@ pub struct Stage<'r> {
     pub run: &'r mut LiveRun,
     pub plan: &'r Plan,
     pub shape: &'r ClusterShape,
-    pub kinds: &'r FaultKinds,
+    pub kinds: FaultKinds,
     pub rng: Rng,
     pub traffic: TrafficObserver,
     pub observer: ActivityObserver,
@@ -49,13 +76,14 @@ pub struct Stage<'r> {
     pub scale: Span,
     /// How long the servers take from their start until they serve.
     pub startup: Span,
-    /// The delay of links without a fault.
+    /// How long a message or a sync takes without a fault.
     pub latency: Span,
     /// What the servers serve without faults, if that is known.
     pub goal: Option<ServiceGoal>,
-    pub load: Option<LoadRates>,
-    /// How many requests are sent in one failover time while nothing changes.
-    pub idle_requests: u64,
+    pub load: Option<SteeredLoad>,
+    /// Whether a burst of requests can make the servers compact their files.
+    pub compacts: bool,
+    pub ambush: Option<Ambush>,
     /// Whether the supervisors trap reads, which slows them down.
     pub may_fail_reads: bool,
     /// The slots that remain, the current one first. Empty if the window lasts as long as its episodes.
@@ -63,7 +91,7 @@ pub struct Stage<'r> {
     /// The active faults, oldest first.
     pub active: Vec<Action>,
     /// The servers that faults have hit in this window. Others are down because the script says so.
-    pub hit: Vec<NodeName>,
+    pub hit: BTreeSet<NodeName>,
     /// The servers whose syncs may have failed. Their page cache has data that the disk lacks, which a restarted program
     /// cannot know. So their machines are rebooted.
     pub with_failed_syncs: Vec<NodeName>,
@@ -104,10 +132,19 @@ impl Stage<'_> {
                 }
                 continue;
             }
-            self.run.wait_until(time, is_reached)?;
+            let (ambush, observer) = (self.ambush, &self.observer);
+            let target = |cluster: &SimulatedCluster| ambush?.target(observer, cluster);
+            self.run.wait_until(time, &mut |cluster| is_reached(cluster) || target(cluster).is_some())?;
             let waited = self.now() - begin;
             if let Some(slot) = self.slots.first_mut() {
                 slot.time.0 = slot.time.0.saturating_sub(waited.0);
+            }
+            if let Some(server) = target(self.run.cluster())
+                && let Some(ambush) = self.ambush.take()
+                && self.shape.servers.contains(&server)
+            {
+                self.run.count("faults at new events");
+                (ambush.strike)(self, server)?;
             }
         }
         Ok(())
@@ -121,150 +158,6 @@ impl Stage<'_> {
         self.run.perform_lines(lines)?;
         Ok(lines.iter().any(takes_time))
     }
-
-    /// Waits for a cue, and then for up to two round trips.
-    pub fn await_cue(&mut self, cue: Cue, limit: Span) -> Result<(), Halt> {
-        let traffic = self.traffic.clone();
-        self.lower_load(self.scale)?;
-        traffic.wait_for(cue, Vec::new());
-        self.wait_until(limit, &mut |_| traffic.is_reached())?;
-        self.wait_some_hops()
-    }
-
-    /// Waits until servers have done a few things that they rarely do.
-    pub fn await_rare_event(&mut self, limit: Span) -> Result<(), Halt> {
-        let observer = self.observer.clone();
-        let awaited = observer.rare_instants() + 1 + self.rng.below(4);
-        self.lower_load(self.scale)?;
-        self.wait_until(limit, &mut |_| observer.rare_instants() >= awaited)?;
-        self.wait_some_hops()
-    }
-
-    /// Waits until a server that has returned gets data from a peer, and then for a few of its disk calls.
-    pub fn await_catch_up(&mut self, server: NodeName) -> Result<(), Halt> {
-        let (observer, limit) = (self.observer.clone(), self.scale.times(3));
-        self.lower_load(self.scale)?;
-        let before = observer.arrivals_at(server);
-        // The first ones open a connection.
-        let awaited = before + 2 + self.rng.below(4);
-        self.wait_until(limit, &mut |_| observer.arrivals_at(server) >= awaited)?;
-        for _ in 0..self.rng.below(5) {
-            let calls = self.run.cluster().disk_calls(server);
-            self.wait_until(self.scale, &mut |cluster| cluster.disk_calls(server) > calls)?;
-        }
-        Ok(())
-    }
-
-    fn wait_some_hops(&mut self) -> Result<(), Halt> {
-        let hops = self.rng.one_of(&[0, 0, 1, 1, 2, 3, 4]);
-        self.wait(self.latency.times(hops))
-    }
-}
-
-/// Load.
-impl Stage<'_> {
-    fn set_rate(&mut self, rate: u64) -> Result<(), Halt> {
-        let Some(load) = &mut self.load else { return Ok(()) };
-        let rate = two_digits(rate).clamp(1, load.busy);
-        if load.current.replace(rate) != Some(rate) {
-            self.run.perform(Action::Load(Some(rate)))?;
-        }
-        Ok(())
-    }
-
-    pub fn raise_load(&mut self) -> Result<(), Halt> {
-        self.set_rate(u64::MAX)
-    }
-
-    fn lower_load(&mut self, period: Span) -> Result<(), Halt> {
-        self.set_rate(self.idle_requests * 1_000_000_000 / period.0)
-    }
-
-    /// Returns how long so many requests take at the high rate. Other load gets a share of a failover time.
-    pub fn time_for(&self, requests: u64) -> Span {
-        Span(self.load.map_or(self.scale.0 / 100, |load| 1_000_000_000 / load.busy) * requests)
-    }
-
-    /// Sends about so many requests at the high rate.
-    pub fn burst(&mut self, requests: u64) -> Result<(), Halt> {
-        self.raise_load()?;
-        self.wait(self.burst_time(requests))
-    }
-
-    /// A user's low rate must not make every fault a long one.
-    pub fn burst_time(&self, requests: u64) -> Span {
-        self.time_for(requests).min(self.scale.times(4).max(Span::seconds(2)))
-    }
-
-    /// Lets the rest of a window pass, if the script has set its time.
-    pub fn idle_to_end(&mut self) -> Result<(), Halt> {
-        while self.time_left().is_some() {
-            self.idle(self.scale)?;
-        }
-        Ok(())
-    }
-
-    /// Waits with few requests.
-    pub fn idle(&mut self, time: Span) -> Result<(), Halt> {
-        self.lower_load(self.scale.max(Span(time.0 / 3)))?;
-        self.wait(time)
-    }
-
-    /// Raises the load, and waits for a moment at which a request is being executed.
-    pub fn await_requests_in_flight(&mut self) -> Result<(), Halt> {
-        let (requests, observer) = (2 + self.rng.below(8), self.observer.clone());
-        self.burst(requests)?;
-        let before = observer.activity();
-        self.wait_until(self.time_for(20).min(self.scale), &mut |_| observer.activity() > before)?;
-        self.wait_some_hops()
-    }
-
-    fn sent_requests(&self) -> usize {
-        self.run.runner.workload().map_or(0, |workload| workload.operations.len())
-    }
-
-    /// Waits until a new write succeeds, which shows the end of a failover. Returns whether one has.
-    pub fn await_write(&mut self, limit: Span) -> Result<bool, Halt> {
-        let (first, until) = (self.sent_requests(), self.now() + limit);
-        while self.now() < until {
-            self.idle(Span(self.scale.0 / 8))?;
-            if self.run.runner.workload().is_some_and(|workload| !workload.serving(first, false).is_empty()) {
-                self.run.count("faults under which writes succeeded");
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Waits until the servers serve as they do without faults, and returns whether they do. TCP's backoff may take as
-    /// long again as the faults have.
-    pub fn rest(&mut self, fault_time: Span) -> Result<bool, Halt> {
-        let (first, begin) = (self.sent_requests(), self.now());
-        let limit = (self.scale + self.startup).times(4) + fault_time + Span::seconds(5);
-        // These requests meet servers that have not caught up yet.
-        self.burst(8)?;
-        let is_served = loop {
-            let (Some(goal), Some(workload)) = (&self.goal, self.run.runner.workload()) else {
-                let time = self.draw_time(Span(self.scale.0 / 2), self.scale.times(3));
-                self.idle(time)?;
-                break true;
-            };
-            let (is_served, elapsed) = (workload.missing_service(first, goal).is_empty(), self.now() - begin);
-            if is_served || elapsed > limit {
-                break is_served;
-            }
-            self.lower_load(if elapsed > self.scale.times(4) { Span(limit.0 / 4) } else { self.scale })?;
-            self.wait(Span(self.scale.0.max(elapsed.0) / 4))?;
-            // The damage of a disk error may end a server only now.
-            self.restart_exited()?;
-        };
-        // A backup may still be catching up, although the primary serves.
-        if self.goal.is_some() && self.rng.one_in(3) {
-            self.idle(self.scale)?;
-        }
-        self.run.probe_workload()?;
-        Ok(is_served)
-    }
 }
 
 /// Faults.
@@ -276,6 +169,14 @@ impl Stage<'_> {
     /// Executes a fault, which stays active until it is healed.
     pub fn inject(&mut self, fault: impl Into<Action>) -> Result<(), Halt> {
         let fault = fault.into();
+        if let Action::Server(action) = &fault {
+            let servers = action.targets().among(&self.shape.servers);
+            if action.fails_syncs() {
+                self.with_failed_syncs.extend(&servers);
+            }
+            self.hit.extend(servers);
+        }
+        self.run.count(counted_as(&fault));
         self.active.push(fault.clone());
         self.perform(fault)
     }
@@ -287,47 +188,58 @@ impl Stage<'_> {
             .any(|it| matches!(it, Action::Server(Disk(_, DiskFault::Full | DiskFault::Fail(_)) | FailFiles(..))))
     }
 
+    /// Heals the active faults, and restarts the servers that faults have ended.
     pub fn heal_all(&mut self) -> Result<(), Halt> {
-        for fault in std::mem::take(&mut self.active) {
-            if let Action::Server(action) = &fault {
-                let (servers, cluster) = (action.targets().among(&self.shape.servers), self.run.cluster());
-                self.hit.extend(&servers);
-                match action {
-                    ServerAction::Pause(_) if !servers.iter().any(|server| cluster.is_paused(*server)) => continue,
-                    ServerAction::CrashAt(server, _) if cluster.has_pending_crash(*server) => {
-                        self.perform(ServerAction::CancelCrash((*server).into()))?;
-                    }
-                    _ => {}
-                }
+        self.heal_from(0)?;
+        self.restart(self.shape.servers.clone())
+    }
+
+    /// Heals `active[first..]`, but restarts no server.
+    pub fn heal_from(&mut self, first: usize) -> Result<(), Halt> {
+        while self.active.len() > first {
+            self.heal(first)?;
+        }
+        Ok(())
+    }
+
+    /// Heals `active[index]`.
+    pub fn heal(&mut self, index: usize) -> Result<(), Halt> {
+        let (fault, cluster) = (self.active.remove(index), self.run.cluster());
+        match &fault {
+            Action::Server(ServerAction::Pause(paused))
+                if !paused.clone().among(&self.shape.servers).iter().any(|server| cluster.is_paused(*server)) =>
+            {
+                return Ok(());
+            }
+            Action::Server(ServerAction::CrashAt(server, _)) if cluster.has_pending_crash(*server) => {
+                self.perform(ServerAction::CancelCrash((*server).into()))?;
             }
             // Otherwise TCP would deliver everything that the cut has lost.
-            if let Action::Link(LinkAction::Cut(links)) = &fault
-                && self.shape.has_packets
-                && self.kinds.contains(&RESETS)
-                && self.rng.one_in(2)
-            {
-                self.perform(LinkAction::ResetConnections(SelectedLinks { is_one_way: false, ..links.clone() }))?;
-            }
-            if let Some(heal) = fault.undo() {
-                self.perform(heal)?;
-            }
+            Action::Link(LinkAction::Cut(links)) if self.rng.one_in(2) => self.reset_connections(links)?,
+            _ => {}
         }
-        self.restart_exited()
+        fault.undo().map_or(Ok(()), |heal| self.perform(heal))
     }
 
-    fn restart_exited(&mut self) -> Result<(), Halt> {
-        self.restart(self.hit.clone())
+    /// Resets the TCP connections on these links, if the search may.
+    pub fn reset_connections(&mut self, links: &SelectedLinks) -> Result<(), Halt> {
+        if !self.shape.has_packets || !self.kinds.contains(&RESETS) {
+            return Ok(());
+        }
+        self.run.count("connection resets");
+        self.perform(LinkAction::ResetConnections(SelectedLinks { is_one_way: false, ..links.clone() }))
     }
 
-    /// Restarts those of these servers that are down. Nobody waits for them, because they may need a quorum.
+    /// Restarts those of these servers that faults have ended. Nobody waits for them, because they may need a quorum.
     pub fn restart(&mut self, mut servers: Vec<NodeName>) -> Result<(), Halt> {
-        servers.retain(|server| !self.run.cluster().runs_program(*server));
-        servers.sort_unstable();
-        servers.dedup();
+        servers.retain(|server| self.hit.contains(server) && !self.run.cluster().runs_program(*server));
         for &server in &servers {
             if self.with_failed_syncs.contains(&server) && self.run.cluster().is_alive(server) {
                 self.perform(ServerAction::Crash(server.into()))?;
             }
+        }
+        if !self.has_disk_error() {
+            self.with_failed_syncs.retain(|server| !servers.contains(server));
         }
         if servers.is_empty() { Ok(()) } else { self.perform(ServerAction::RestartWithoutWait(servers.into())) }
     }
@@ -336,21 +248,27 @@ impl Stage<'_> {
         self.shape.servers.iter().copied().filter(|server| *server != one).collect()
     }
 
-    /// Returns the leader that `role` names. Without it, this is the only server that takes writes, or the busiest one.
-    pub fn find_leader(&mut self) -> Result<Option<NodeName>, Halt> {
-        const RECENT_REQUESTS: usize = 30;
-        let mut statements = self.run.plan.lines.iter().filter_map(|line| line.statement());
-        // The command of `role` may block until its time limit at a faulty server.
-        if self.active.is_empty() && statements.any(|statement| statement.action.facts().tells_leader) {
-            self.perform(Action::PrintLeader)?;
-            return Ok(self.run.cluster().leader().filter(|leader| self.shape.servers.contains(leader)));
-        }
-        let first = self.sent_requests().saturating_sub(RECENT_REQUESTS);
-        let writers = self.run.runner.workload().map(|workload| workload.serving(first, false)).unwrap_or_default();
-        let is_sole_writer =
-            writers.len() == 1 && self.goal.as_ref().is_some_and(|goal| goal.each != Some(EachServes::All));
-        let leader = if is_sole_writer { writers.first().copied() } else { self.observer.busiest(&self.shape.servers) };
-        Ok(leader.filter(|leader| self.shape.servers.contains(leader)))
+    pub fn is_cluster(&self) -> bool {
+        self.shape.servers.len() > 1
+    }
+}
+
+/// Returns what the report of a search counts a fault as.
+fn counted_as(fault: &Action) -> &'static str {
+    use ServerAction::*;
+    match fault {
+        Action::Link(LinkAction::Cut(_)) => "partitions",
+        Action::Link(LinkAction::Hold(_)) => "held links",
+        Action::Link(_) => "slow or lossy links",
+        Action::Server(Kill(_)) => "kills",
+        Action::Server(Stop { .. }) => "stops",
+        Action::Server(Pause(_)) => "suspensions",
+        Action::Server(Crash(_) | CrashAt(..)) => "power failures",
+        Action::Server(Disk(_, DiskFault::Full)) => "full disks",
+        Action::Server(Disk(_, DiskFault::Slow { .. })) => "slow disks",
+        Action::Server(Disk(..) | FailFiles(..)) => "failing disks",
+        Action::Server(Clock(..)) => "wrong clocks",
+        _ => unreachable!("episodes inject no `{fault}`"),
     }
 }
 
@@ -359,6 +277,6 @@ pub fn rounded(time: Span) -> Span {
     Span::milliseconds(two_digits(time.0.div_ceil(MILLISECOND.0)))
 }
 
-fn two_digits(number: u64) -> u64 {
+pub fn two_digits(number: u64) -> u64 {
     number - number % 10_u64.pow(number.max(10).ilog10() - 1)
 }

@@ -289,6 +289,10 @@ impl FaultKinds {
         self.0.contains(&kind)
     }
 
+    pub(crate) fn without(&self, kinds: &[&FaultKind]) -> Self {
+        Self(self.0.iter().copied().filter(|kind| !kinds.contains(kind)).collect())
+    }
+
     /// Returns whether one of the kinds is drawn only in episodes.
     #[must_use]
     pub fn needs_episodes(&self) -> bool {

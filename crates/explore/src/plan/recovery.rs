@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
-use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
+use splitbrain_core::fault::{ClockFault, DiskFault};
 
 use crate::action::{Action, SelectedNodes, ServerAction};
 use crate::plan::{Origin, Plan, PlanLine};
@@ -18,16 +18,21 @@ pub struct EpisodeRecovery {
     pub limit: Span,
     /// The lines that check liveness. The first is a `probe`.
     pub checks: Vec<Action>,
+    /// Whether a server whose disk was full is restarted first, as after `EIO`.
+    pub restarts_after_full_disk: bool,
 }
 
 impl Plan {
     /// Returns the lines that bring back the servers which the faults of a window leave paused, slow or dead. What the
     /// user's own lines have done to servers stays.
     pub(crate) fn recovery_of(&self, window: &[PlanLine], resets_network: bool) -> Vec<PlanLine> {
-        let mut damage = Damage::default();
+        let restarts_after_full_disk = self.recovery.as_ref().is_some_and(|it| it.restarts_after_full_disk);
+        let mut damage = Damage { restarts_after_full_disk, ..Damage::default() };
         for line in window {
             if let Action::Server(action) = &line.action {
                 damage.note(action);
+            } else if let Some(time) = line.action.wait_time() {
+                damage.aftermath.0 = damage.aftermath.0.saturating_sub(time.0);
             }
         }
         let mut actions = if resets_network { vec![Action::RESET_NETWORK] } else { Vec::new() };
@@ -44,15 +49,20 @@ impl Plan {
 /// happened, so both cases are healed.
 #[derive(Default)]
 struct Damage {
+    restarts_after_full_disk: bool,
     paused: StoppedServers,
     dead: StoppedServers,
     doomed: StoppedServers,
     faulty_disks: StoppedServers,
     /// The servers that may have got `EIO` since their start. They need not serve again without a restart.
     failed: BTreeSet<NodeName>,
+    /// The servers that were killed or crashed, and not restarted yet.
+    ended: BTreeSet<NodeName>,
     /// After a failed sync, only a reboot makes the page cache agree with the disk.
     has_failed_syncs: bool,
-    /// How long after the heal a sync may still block, or a server may still exit.
+    /// For each disk fault that is not healed: how long after its heal a sync may still block, or a server may exit.
+    lingering: Vec<(SelectedNodes, Span)>,
+    /// What remains of that time for the healed ones.
     aftermath: Span,
     /// The sum of the jumps of each clock, in microseconds.
     offsets: BTreeMap<NodeName, i64>,
@@ -63,13 +73,19 @@ impl Damage {
     fn note(&mut self, action: &ServerAction) {
         use ServerAction::*;
         let servers = &action.targets();
+        if matches!(action, Restart(_) | RestartWithoutWait(_)) {
+            for server in servers.clone().among(&Vec::from_iter(self.ended.clone())) {
+                if self.ended.remove(&server) && !self.faulty_disks.named.contains(&server) {
+                    self.failed.remove(&server);
+                }
+            }
+        }
         match action {
             Pause(_) => self.paused.add(servers),
             Resume(_) => self.paused.remove(servers),
             Kill(_) | Crash(_) => {
                 self.dead.add(servers);
-                let ended = servers.clone().among(&Vec::from_iter(self.failed.clone()));
-                self.failed.retain(|server| !ended.contains(server) || self.faulty_disks.named.contains(server));
+                self.ended.extend(servers.clone().among(&Vec::from_iter(self.failed.clone())));
             }
             Restart(_) | RestartWithin(_) => self.dead.remove(servers),
             // The final `restart` waits until these servers are ready.
@@ -79,21 +95,30 @@ impl Damage {
                 self.doomed.remove(servers);
                 self.dead.add(servers);
             }
-            Disk(_, DiskFault::Heal) => self.faulty_disks.remove(servers),
+            Disk(_, DiskFault::Heal) => {
+                self.faulty_disks.remove(servers);
+                for (_, time) in
+                    self.lingering.extract_if(.., |(hit, _)| hit == servers || *servers == SelectedNodes::All)
+                {
+                    self.aftermath = self.aftermath.max(time);
+                }
+            }
             Disk(_, DiskFault::Slow { by }) => {
                 self.faulty_disks.add(servers);
                 // The syncs of several threads may be queued.
-                self.aftermath = self.aftermath.max(by.times(3));
+                self.lingering.push((servers.clone(), by.times(3)));
             }
-            Disk(_, DiskFault::Full | DiskFault::Lie) => {
+            Disk(_, fault @ (DiskFault::Full | DiskFault::Lie)) => {
+                if *fault == DiskFault::Full && self.restarts_after_full_disk {
+                    self.failed.extend(servers.clone().among(&[]));
+                }
                 self.faulty_disks.add(servers);
                 self.dead.add(servers);
-                self.aftermath = self.aftermath.max(EXIT_TIME);
+                self.lingering.push((servers.clone(), EXIT_TIME));
             }
             Disk(_, DiskFault::Fail(_)) | FailFiles(..) => {
                 self.faulty_disks.add(servers);
-                self.has_failed_syncs |=
-                    matches!(action, Disk(_, DiskFault::Fail(DiskAccess::Syncs)) | FailFiles(_, DiskAccess::Syncs, _));
+                self.has_failed_syncs |= action.fails_syncs();
                 self.failed.extend(servers.clone().among(&[]));
             }
             Clock(node, ClockFault::Jump { offset }) => {
@@ -127,8 +152,9 @@ impl Damage {
         for (node, _) in self.rates.into_iter().filter(|(_, rate)| *rate != ClockRate::TRUE) {
             heals.push(Clock(node, ClockFault::Rate { rate: ClockRate::TRUE }).into());
         }
-        if limit.is_some() && self.aftermath > Span(0) {
-            heals.push(Action::Wait(self.aftermath));
+        let aftermath = self.lingering.iter().map(|(_, time)| *time).fold(self.aftermath, Span::max);
+        if limit.is_some() && aftermath > Span(0) {
+            heals.push(Action::Wait(aftermath));
         }
         if !self.failed.is_empty() {
             let end = if self.has_failed_syncs { Crash } else { Kill };
@@ -171,6 +197,8 @@ impl StoppedServers {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::fault::DiskAccess;
+
     use super::*;
     use crate::action::CrashTrigger;
     use crate::action::tests::{on, servers, wait_ms};

@@ -33,6 +33,8 @@ pub struct RunFailure {
 pub enum FailureCause {
     /// A check, a command or an invariant has failed.
     Check,
+    /// The servers have not passed a `probe`.
+    Outage,
     /// A program with a network has exited unexpectedly. Its node stays up, and the run continued.
     Exit,
     /// A server has not become ready.
@@ -70,6 +72,7 @@ impl RunFailure {
                 let cause = match finding.program {
                     Some(ProgramFailure::Exited) => FailureCause::Exit,
                     Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: finding.line },
+                    None if finding.check == "probe" => FailureCause::Outage,
                     None => FailureCause::Check,
                 };
                 let headline = recorder.and_then(|recorder| recorder.headline(finding)).map(|line| line + "\n");

@@ -167,7 +167,12 @@ impl Campaign<'_> {
                 self.confirm_on_processes(&found, *servers);
                 (file_name(*servers, &found.failure.kind, seed), servers.bug.map(|bug| bug.name))
             }
-            SearchSubject::Program(search) => (format!("{}-{seed}.txt", search.schedule.name()), None),
+            SearchSubject::Program(search) => {
+                if let Some(advice) = search.full_disk_advice(&found) {
+                    self.warn(format!("seed {seed}: {advice}"));
+                }
+                (format!("{}-{seed}.txt", search.schedule.name()), None)
+            }
         };
         let kills_program = kills_program(&found.plan);
         let mut reported = ReportedSchedule { repeated, kills_program, ..ReportedSchedule::new(found.into(), plant) };

@@ -3,15 +3,20 @@
 use std::sync::OnceLock;
 
 use splitbrain_core::base::log_target::SEARCH;
+use splitbrain_core::fault::DiskFault;
 use splitbrain_core::gap::GapKind;
 
+use crate::action::{Action, ServerAction};
 use crate::episodes::activity::ActivityObserver;
 use crate::episodes::calibration::Calibration;
 use crate::episodes::schedule::{EpisodeRun, Liveness, calibrate};
 use crate::nemesis::program::ProgramSchedule;
+use crate::nemesis::table::DISKS;
 use crate::run::ScheduleOutcome;
+use crate::run::failure::FailureCause;
 use crate::run::gaps::SearchGap;
 use crate::search::processes::ProgramRunner;
+use crate::shrink::Counterexample;
 
 /// In a search of episodes, one of this many seeds also has the rapid faults of the nemesis, which find other bugs.
 const RAPID_EVERY: u64 = 8;
@@ -33,7 +38,10 @@ impl ProgramSearch {
     /// # Errors
     /// The liveness that is asked for cannot be checked.
     pub fn new(mut schedule: ProgramSchedule, liveness: Liveness, shrink_limit: Option<u64>) -> Result<Self, String> {
-        if liveness != Liveness::default() {
+        if liveness.restarts_after_full_disk && !schedule.kinds.contains(&DISKS) {
+            return Err("--restart-after-full-disk requires `--faults survivable` or `--faults disks`".to_owned());
+        }
+        if liveness.is_requested() {
             let option = if liveness.of_majority { "--majority-serves" } else { "--recovery-limit" };
             if !schedule.plan.has_steered_workload() {
                 return Err(format!(
@@ -62,6 +70,15 @@ impl ProgramSearch {
         Some(format!("{calibration}; after the faults they had to serve within {limit} (--recovery-limit)"))
     }
 
+    /// Returns advice for an outage whose plan fills a disk.
+    pub(super) fn full_disk_advice(&self, found: &Counterexample) -> Option<&'static str> {
+        let is_outage = found.failure.cause == FailureCause::Outage;
+        let fills_disk =
+            found.plan.actions().any(|it| matches!(it, Action::Server(ServerAction::Disk(_, DiskFault::Full))));
+        (is_outage && fills_disk && !self.liveness.restarts_after_full_disk)
+            .then_some("if the servers need a restart after a full disk by design, add --restart-after-full-disk")
+    }
+
     /// Executes the runs of a seed until one fails.
     pub(super) fn run_seed(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
         let schedule = &self.schedule;
@@ -82,7 +99,7 @@ impl ProgramSearch {
 
     /// Returns whether episodes and a liveness check follow a run of rapid faults.
     fn adds_episodes(&self, runner: &ProgramRunner, rapid: &ScheduleOutcome) -> bool {
-        if self.liveness != Liveness::default() {
+        if self.liveness.is_requested() {
             return true;
         }
         let schedule = &self.schedule;
@@ -97,7 +114,7 @@ impl ProgramSearch {
         let (schedule, liveness) = (&self.schedule, self.liveness);
         let calibration = self.calibration(runner);
         let outcome = runner.confirm_on_new_processes(&mut |config| {
-            let observer = ActivityObserver::default();
+            let observer = ActivityObserver::knowing(&calibration.activity);
             let episodes = EpisodeRun { schedule, calibration, liveness, seed, observer: observer.clone() };
             config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer)))
         });
@@ -114,10 +131,14 @@ impl ProgramSearch {
         if self.schedule.plan.has_steered_workload() {
             runner.confirm_on_new_processes(&mut |config| {
                 calibration = Calibration::default();
-                config.drive(&mut |run| calibrate(&self.schedule, run, &mut calibration), Vec::new())
+                let observer = ActivityObserver::default();
+                let drive = &mut |run: &mut _| calibrate(&self.schedule, run, &observer, &mut calibration);
+                let outcome = config.drive(drive, vec![Box::new(observer.clone())]);
+                calibration.activity = observer.notes();
+                outcome
             });
         }
-        log::info!(target: SEARCH, "{calibration:?}");
+        log::debug!(target: SEARCH, "{calibration:?}");
         calibration
     }
 }

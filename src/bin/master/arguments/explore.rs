@@ -72,6 +72,9 @@ pub struct ExploreArguments {
     /// Also require a majority of the servers to serve the workload while the others stay dead or cut off.
     #[arg(long, requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
     pub majority_serves: bool,
+    /// Restart each server whose disk was full before the checks, for servers that then stop serving by design.
+    #[arg(long, requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
+    pub restart_after_full_disk: bool,
     /// Maximum real time, in seconds, for shrinking one failure of --run or --script [default: 120 for episodes].
     #[arg(long, value_name = "SECONDS", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=u64::MAX))]
     pub shrink_limit: Option<u64>,

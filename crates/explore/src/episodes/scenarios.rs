@@ -1,0 +1,427 @@
+//! The outlines that episodes follow.
+//!
+//! Most bugs of replicated systems need two or three faults in a certain order, which independent draws rarely give. A
+//! scenario fixes such an order, and leaves the servers, the kinds of faults and the times to the seed.
+
+use splitbrain_core::base::{NodeName, Span};
+
+use crate::episodes::faults::{self, Effect, FaultDeck};
+use crate::episodes::restarts;
+use crate::episodes::stage::{Halt, Stage};
+use crate::nemesis::table::{CLOCKS, DISKS, NETWORK, PACKETS};
+use crate::run::traffic::Cue;
+
+/// The most faults that follow each other without a rest.
+const MAX_STRIKES: usize = 5;
+/// The longest outage, but at least 10 and at most 100 failover times. Most sessions and connections time out sooner.
+const MAX_OUTAGE: Span = Span::seconds(100);
+/// The requests in one failover time that overflow small queues and pools.
+const BACKLOG_REQUESTS: u64 = 200;
+
+/// The outline of an episode.
+pub struct Scenario {
+    /// What the report of a search counts it as.
+    pub name: &'static str,
+    /// Injects the faults. It need not heal them.
+    pub play: fn(&mut Episode<'_, '_>) -> Result<(), Halt>,
+    /// Zero if the cluster or the kinds of faults rule it out.
+    pub weight: fn(&Stage<'_>) -> u64,
+}
+
+pub static SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "random sequences",
+        play: |episode| episode.strike_repeatedly(),
+        // The others aim at a workload.
+        weight: |stage| if stage.goal.is_some() { 22 } else { 100 },
+    },
+    Scenario {
+        name: "deposed leaders",
+        play: |episode| episode.depose_leader(),
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&NETWORK) { 40 } else { 0 },
+    },
+    Scenario {
+        name: "changes of the quorum",
+        play: |episode| episode.change_quorum(),
+        weight: |stage| if stage.is_cluster() && restarts::can_end_servers(stage) { 12 } else { 0 },
+    },
+    Scenario {
+        name: "interrupted catch-ups",
+        play: |episode| episode.leave_follower_behind(),
+        weight: |stage| if stage.is_cluster() { 7 } else { 0 },
+    },
+    Scenario {
+        name: "bursts of writes",
+        play: |episode| episode.force_compaction(),
+        weight: |stage| if stage.compacts { 12 } else { 3 * u64::from(stage.load.is_some()) },
+    },
+    Scenario {
+        name: "restarts after disk errors",
+        play: |episode| episode.restart_after_disk_error(),
+        weight: |stage| if stage.kinds.contains(&DISKS) { 14 } else { 0 },
+    },
+    Scenario {
+        name: "late responses",
+        play: |episode| episode.delay_responses(),
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&PACKETS) { 9 } else { 0 },
+    },
+    Scenario {
+        name: "backlogs",
+        play: |episode| episode.build_backlog(),
+        weight: |stage| match stage.load {
+            Some(_) if stage.is_cluster() && !restarts::can_end_servers(stage) => 20,
+            Some(_) if stage.is_cluster() => 1,
+            _ => 0,
+        },
+    },
+];
+
+/// It is expensive, so a window has at most one.
+pub static LONG_OUTAGE: Scenario =
+    Scenario { name: "long outages", play: |episode| episode.cause_long_outage(), weight: |_| 0 };
+
+/// What a scenario acts on.
+pub struct Episode<'s, 'r> {
+    pub stage: &'s mut Stage<'r>,
+    pub faults: FaultDeck,
+}
+
+/// Scenarios.
+impl Episode<'_, '_> {
+    /// Injects any faults, often while the system reacts to the one before.
+    fn strike_repeatedly(&mut self) -> Result<(), Halt> {
+        let mut target = self.draw_target(None)?;
+        self.stage.await_requests_in_flight()?;
+        self.strike(target)?;
+        self.wait_under_faults()?;
+        // Without a workload nothing shows when the disk is used, so the server gets time to meet the error and its damage.
+        if self.stage.goal.is_none() && self.stage.has_disk_error() && !self.stage.rng.one_in(3) {
+            self.stage.idle(Span::seconds(1))?;
+            self.stage.heal_all()?;
+            return self.stage.idle(Span::seconds(2));
+        }
+        for _ in 1..MAX_STRIKES {
+            if self.stage.rng.one_in(2) {
+                break;
+            }
+            target = self.strike_again(target)?;
+            self.wait_under_faults()?;
+        }
+        Ok(())
+    }
+
+    /// Separates the leader from the others until they take writes, and asks both sides. Finds stale reads, missing
+    /// fencing, and requests of the old leader that end wrongly.
+    fn depose_leader(&mut self) -> Result<(), Halt> {
+        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let others = stage.others(leader);
+        // A stuck write may tell the leader of its isolation, or block the reads behind it.
+        let has_stuck_writes = stage.rng.one_in(2);
+        if has_stuck_writes {
+            stage.await_requests_in_flight()?;
+        } else {
+            stage.drain()?;
+        }
+        faults::silence(stage, leader, has_stuck_writes)?;
+        stage.address(&others);
+        self.disturb_failover(leader, has_stuck_writes)?;
+        let stage = &mut *self.stage;
+        if stage.await_write()? {
+            stage.send_rounds(2)?;
+        }
+        if stage.rng.one_in(8) {
+            stage.idle(stage.scale.times(2))?;
+        }
+        if stage.active.len() == 1 || !stage.rng.one_in(3) {
+            stage.address(&[leader]);
+            stage.send_rounds(2)?;
+        }
+        stage.address_all();
+        if stage.active.len() > 1 {
+            stage.heal(0)?;
+            stage.send_rounds(2)?;
+        }
+        self.end_deposition(leader, has_stuck_writes)
+    }
+
+    /// May inject a second fault before anybody has noticed that the leader is gone.
+    fn disturb_failover(&mut self, leader: NodeName, has_stuck_writes: bool) -> Result<(), Halt> {
+        let stage = &mut *self.stage;
+        let others = stage.others(leader);
+        match stage.rng.below(12) {
+            0..=3 if has_stuck_writes => restarts::end_somehow(stage, vec![leader]),
+            0..=4 => {
+                let one = stage.rng.one_of(&others);
+                restarts::bounce(stage, vec![one])
+            }
+            5 => restarts::bounce(stage, others),
+            6 | 7 if stage.kinds.contains(&CLOCKS) => faults::skew_clocks(stage, leader),
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets the old leader return, and may make the system rely on what it then has stored.
+    fn end_deposition(&mut self, old_leader: NodeName, has_stuck_writes: bool) -> Result<(), Halt> {
+        if !has_stuck_writes || self.stage.rng.one_in(3) {
+            return Ok(());
+        }
+        let leader = self.leader()?;
+        // Further writes would cover what late ones have done.
+        self.stage.drain()?;
+        self.stage.heal_all()?;
+        let time = self.stage.draw_time(Span(self.stage.scale.0 / 16), self.stage.scale);
+        self.stage.wait(time)?;
+        if leader == old_leader || self.stage.rng.one_in(2) {
+            return restarts::restart_cluster(self.stage);
+        }
+        self.take_away(leader)?;
+        self.serve_under_faults()
+    }
+
+    /// Writes without one server, and then makes that server part of the only quorum. Finds votes for stale servers, and
+    /// what a single replica forgets.
+    fn change_quorum(&mut self) -> Result<(), Halt> {
+        let absent = if self.stage.rng.one_in(4) { self.leader()? } else { self.follower()? };
+        let others = self.stage.others(absent);
+        self.take_away(absent)?;
+        self.stage.send_rounds(1)?;
+        self.stage.address(&others);
+        self.stage.await_write()?;
+        self.stage.send_rounds(2)?;
+        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        if stage.rng.one_in(3) {
+            faults::slow_down_syncs(stage, others.clone().into())?;
+        }
+        stage.await_requests_in_flight()?;
+        let last = if leader == absent || stage.rng.one_in(5) { stage.rng.one_of(&others) } else { leader };
+        let ended = if stage.rng.one_in(3) { vec![last] } else { others };
+        restarts::end_somehow(stage, ended)?;
+        stage.heal_from(0)?;
+        stage.restart(stage.others(last))?;
+        self.serve_under_faults()
+    }
+
+    /// Lets a follower miss a few writes.
+    fn leave_follower_behind(&mut self) -> Result<(), Halt> {
+        let (leader, target) = (self.leader()?, self.follower()?);
+        self.take_away(target)?;
+        self.stage.address(&[leader]);
+        self.interrupt_catch_up(target)
+    }
+
+    /// Makes the servers write a snapshot or switch to a new file. That takes many requests, so they serve two tests: a
+    /// fault meets the compaction, and a follower that has missed it needs the snapshot.
+    fn force_compaction(&mut self) -> Result<(), Halt> {
+        let leader = self.leader()?;
+        let mut absent = None;
+        if self.stage.is_cluster() && !self.stage.rng.one_in(4) {
+            let follower = self.follower()?;
+            self.take_away(follower)?;
+            self.stage.address(&[leader]);
+            if self.stage.await_write()? {
+                absent = Some(follower);
+            } else {
+                self.stage.heal_all()?;
+                self.stage.await_write()?;
+            }
+        }
+        let stage = &mut *self.stage;
+        let (present, kept) =
+            (absent.map_or_else(|| stage.shape.servers.clone(), |it| stage.others(it)), stage.active.len());
+        stage.address(&[leader]);
+        if stage.kinds.contains(&DISKS) && stage.rng.one_in(2) {
+            faults::fail_compaction(stage, &present)?;
+            stage.await_compaction()?;
+            stage.send_rounds(3)?;
+        } else {
+            faults::slow_down_syncs(stage, present.clone().into())?;
+            if let Some(server) = stage.await_compaction()? {
+                stage.await_some_disk_calls(server)?;
+            }
+        }
+        if stage.has_disk_error() || !stage.rng.one_in(4) {
+            restarts::end_abruptly(stage, present.clone())?;
+        }
+        stage.heal_from(kept)?;
+        stage.address(&present);
+        stage.restart(present)?;
+        absent.map_or(Ok(()), |absent| self.interrupt_catch_up(absent))
+    }
+
+    /// Writes without an absent follower, lets it return, and hits it at several points while it catches up.
+    fn interrupt_catch_up(&mut self, target: NodeName) -> Result<(), Halt> {
+        if self.stage.await_write()? {
+            self.stage.burst(20)?;
+        }
+        let leader = self.leader()?;
+        for _ in 0..self.stage.rng.weighted(&[(1, 0), (2, 1), (2, 2), (1, 3)]) {
+            self.stage.heal_all()?;
+            faults::slow_down_syncs(self.stage, target.into())?;
+            self.stage.await_catch_up(target)?;
+            restarts::interrupt(self.stage, target)?;
+        }
+        self.stage.heal_all()?;
+        if self.stage.rng.one_in(2) {
+            return Ok(());
+        }
+        // Clients may see what the follower has received only if it takes over.
+        self.stage.idle(self.stage.scale.times(2))?;
+        if self.stage.rng.one_in(2) {
+            restarts::bounce(self.stage, vec![target])?;
+        }
+        self.take_away(leader)?;
+        self.serve_under_faults()
+    }
+
+    /// Makes the servers serve from what they have stored during a disk error.
+    fn restart_after_disk_error(&mut self) -> Result<(), Halt> {
+        let target = self.draw_target(None)?;
+        self.faults.strike(self.stage, target, |effect| effect == Effect::DiskError)?;
+        // Later writes repair some damage, but are lost behind a hole in a log.
+        if self.stage.rng.one_in(2) {
+            self.stage.heal_all()?;
+            self.serve_under_faults()?;
+        }
+        restarts::restart_cluster(self.stage)
+    }
+
+    /// Lets requests take effect while their responses are held. Finds wrong retries, and mixed-up responses.
+    fn delay_responses(&mut self) -> Result<(), Halt> {
+        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let links = faults::hold_one_direction(stage, leader)?;
+        stage.send_rounds(3)?;
+        if !stage.rng.one_in(3) {
+            let time = stage.draw_time(Span(stage.scale.0 / 3), stage.scale.times(3));
+            stage.idle(time)?;
+            stage.send_rounds(2)?;
+        }
+        if stage.rng.one_in(2) { stage.reset_connections(&links) } else { Ok(()) }
+    }
+
+    /// Keeps asking a leader that waits for a peer. Finds leaks, and queues that overflow.
+    fn build_backlog(&mut self) -> Result<(), Halt> {
+        let leader = self.leader()?;
+        let target = if self.stage.rng.one_in(3) { leader } else { self.follower()? };
+        self.faults.strike(self.stage, target, |effect| effect == Effect::Silences)?;
+        self.stage.address(&[leader]);
+        self.stage.spread_load(BACKLOG_REQUESTS, self.stage.scale)?;
+        self.stage.wait(self.stage.scale)
+    }
+
+    /// Takes a server away for much longer than a failover takes.
+    fn cause_long_outage(&mut self) -> Result<(), Halt> {
+        let (target, stage) = (self.draw_target(None)?, &mut *self.stage);
+        let (least, most) = match stage.time_left() {
+            Some(left) => (Span(left.0 / 3), left),
+            None => (stage.scale.times(5), MAX_OUTAGE.clamp(stage.scale.times(10), stage.scale.times(100))),
+        };
+        let time = stage.draw_time(least, most);
+        stage.await_requests_in_flight()?;
+        self.take_away(target)?;
+        self.stage.idle(time)?;
+        self.stage.send_rounds(3)
+    }
+}
+
+/// Steps that scenarios share.
+impl Episode<'_, '_> {
+    /// Injects any fault at once, and heals it after a while.
+    pub fn strike_once(&mut self) -> Result<(), Halt> {
+        let target = self.draw_target(None)?;
+        self.strike(target)?;
+        self.wait_under_faults()?;
+        self.stage.heal_all()
+    }
+
+    fn strike(&mut self, target: NodeName) -> Result<(), Halt> {
+        self.faults.strike(self.stage, target, |_| true)
+    }
+
+    fn take_away(&mut self, target: NodeName) -> Result<(), Halt> {
+        if restarts::can_end_servers(self.stage) && self.stage.rng.one_in(2) {
+            return restarts::end_somehow(self.stage, vec![target]);
+        }
+        self.faults.strike(self.stage, target, |effect| effect == Effect::Silences)
+    }
+
+    /// Injects a further fault, and returns its target.
+    fn strike_again(&mut self, last: NodeName) -> Result<NodeName, Halt> {
+        let target = self.draw_target(Some(last))?;
+        match self.stage.rng.below(7) {
+            // Both faults are active.
+            0..=2 => {}
+            // The server that has missed something must take over at once.
+            3 | 4 if target != last => self.stage.heal_all()?,
+            // The fault meets the recovery from the earlier ones.
+            _ => {
+                self.stage.heal_all()?;
+                self.await_reaction()?;
+            }
+        }
+        self.strike(target)?;
+        Ok(target)
+    }
+
+    /// Returns the leader, or any server if none is known.
+    fn leader(&mut self) -> Result<NodeName, Halt> {
+        let any = self.stage.rng.one_of(&self.stage.shape.servers);
+        Ok(self.stage.find_leader()?.unwrap_or(any))
+    }
+
+    /// Draws a server of a cluster that does not lead. One that stores data is more likely than a witness.
+    fn follower(&mut self) -> Result<NodeName, Halt> {
+        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let weight = |server| if stage.observer.stores_data(server) { 4 } else { 1 };
+        let followers: Vec<_> = stage.others(leader).into_iter().map(|server| (weight(server), server)).collect();
+        Ok(stage.rng.weighted(&followers))
+    }
+
+    fn draw_target(&mut self, last: Option<NodeName>) -> Result<NodeName, Halt> {
+        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let any = stage.rng.one_of(&stage.shape.servers);
+        Ok(stage.rng.weighted(&[(5, leader), (3, last.unwrap_or(any)), (2, any)]))
+    }
+
+    /// Waits for a failover, and then asks all servers.
+    fn serve_under_faults(&mut self) -> Result<(), Halt> {
+        self.stage.address_all();
+        if self.stage.await_write()? { self.stage.send_rounds(2) } else { Ok(()) }
+    }
+
+    /// Lets time pass under the active faults.
+    fn wait_under_faults(&mut self) -> Result<(), Halt> {
+        match self.stage.rng.below(10) {
+            0 => Ok(()),
+            1..=3 => self.await_reaction(),
+            kind => {
+                // These requests meet servers that have not noticed the fault.
+                self.stage.send_rounds(1)?;
+                if kind > 7 {
+                    let time = self.stage.draw_time(self.stage.scale, self.stage.scale.times(3));
+                    self.stage.idle(time)?;
+                }
+                self.serve_under_faults()
+            }
+        }
+    }
+
+    /// Waits until the servers are in the middle of reacting to the last change.
+    fn await_reaction(&mut self) -> Result<(), Halt> {
+        let stage = &mut *self.stage;
+        match stage.rng.below(4) {
+            0 => {
+                let requests = 1 + stage.rng.below(12);
+                stage.burst(requests)
+            }
+            1 => {
+                let time = stage.draw_time(Span(stage.scale.0 / 20), stage.scale);
+                stage.idle(time)
+            }
+            2 => {
+                let rounds = 1 + stage.rng.below(4);
+                stage.await_cue(Cue::NovelRounds(rounds))
+            }
+            _ => stage.await_rare_event(),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Chooses the episodes of one fault window.
+
+use crate::episodes::faults::FaultDeck;
+use crate::episodes::restarts;
+use crate::episodes::scenarios::{Episode, LONG_OUTAGE, SCENARIOS, Scenario};
+use crate::episodes::stage::{Ambush, Halt, Stage};
+
+/// The number of episodes with a rest, in a window whose time the script does not set.
+const EPISODES: u64 = 6;
+
+/// Runs episodes until the window is over, or else a few of them. If the servers do not recover from one, no further
+/// restart may cure them before the liveness check.
+pub fn run(stage: &mut Stage<'_>, faults: FaultDeck) -> Result<(), Halt> {
+    let is_timed = stage.time_left().is_some();
+    let long_outage_at = stage.rng.below(if is_timed { 4 } else { 6 * EPISODES });
+    let mut weights: Vec<_> = SCENARIOS.iter().map(|scenario| 64 * (scenario.weight)(stage)).zip(0..).collect();
+    let mut episode = Episode { stage, faults };
+    if is_timed && episode.stage.rng.one_in(4) {
+        // Only this fault can meet what the last line has started.
+        episode.strike_once()?;
+    }
+    for number in 0.. {
+        let index = episode.stage.rng.weighted(&weights);
+        let scenario = if number == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index] };
+        // Runs are expensive, so a few of them must cover all scenarios.
+        weights[index].0 -= weights[index].0 / 4;
+        let begin = episode.stage.now();
+        // No rest follows the last one, so that the limit for the recovery counts from the end of a fault.
+        if number == EPISODES && !is_timed {
+            return if episode.stage.rng.one_in(2) {
+                restarts::restart_cluster(episode.stage)
+            } else {
+                play(&mut episode, scenario)
+            };
+        }
+        play(&mut episode, scenario)?;
+        if !episode.stage.rest(episode.stage.now() - begin)? {
+            break;
+        }
+    }
+    episode.stage.idle_to_end()
+}
+
+/// Injects and heals the faults of one episode.
+fn play(episode: &mut Episode<'_, '_>, scenario: &Scenario) -> Result<(), Halt> {
+    let stage = &mut *episode.stage;
+    stage.run.count("episodes");
+    stage.run.count(scenario.name);
+    let skipped = stage.rng.weighted(&[(3, Some(0)), (1, Some(1)), (1, Some(3)), (11, None)]);
+    let assertions = stage.run.cluster().assertions.first_reached_at.len();
+    stage.ambush = Some(Ambush {
+        new_event: skipped.map(|skipped| stage.observer.new_events() + skipped),
+        assertion: assertions + stage.rng.index(2),
+        strike: restarts::interrupt,
+    });
+    (scenario.play)(episode)?;
+    episode.stage.heal_all()
+}
