@@ -143,12 +143,23 @@ fn most_faults_hit_the_leader_that_role_names() {
     assert!(report["found"].as_array().unwrap().iter().filter(names_leader).count() >= 6, "{report}");
 }
 
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
+    let (project, script) = (Project::new(), store("frozen", 1, WORKLOAD));
+    let found = &project.explore("--faults disks --seeds 1..30 --shrink-limit 0", &script, 1)["found"][0];
+    assert!(found["kind"] == "no service" && found["script"].as_str().unwrap().contains("disk s1 full"), "{found}");
+    project.explore(&format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
+}
+
 #[test]
 fn options_that_cannot_work_are_refused() {
     for (options, script) in [
         ("--faults survivable", "cluster servers=3\nnemesis for 1s\nverify all"),
         ("--recovery-limit 1s", "cluster servers=3\nnemesis for 1s\nverify all"),
         ("--recovery-limit 1s", "cluster servers=3 protocol=raft\nworkload lin-kv"),
+        ("--restart-after-full-disk", &store("sound", 1, WORKLOAD)),
         ("--majority-serves", &store("sound", 2, WORKLOAD)),
     ] {
         Project(tempfile::tempdir().unwrap()).master(&format!("explore --seeds 1 {options} --script"), script, 2);

@@ -93,7 +93,10 @@ static void execute(int store, int client, char *request) {
     long offset = 8 * atol(word[words == 3 ? 1 : 3]), old = 0, new = atol(word[words - 1]) + 1;
     if (pread(store, &old, 8, offset) < 0) fail("read");
     int writes = words == 3 || (words == 6 && old == atol(word[4]) + 1);
-    if (writes && (pwrite(store, &new, 8, offset) < 0 || fsync(store))) fail("write");
+    if (writes && (pwrite(store, &new, 8, offset) < 0 || fsync(store))) {
+        while (is("frozen")) pause();
+        fail("write");
+    }
     if (words == 3) dprintf(client, "+OK\r\n");
     else if (words == 6) dprintf(client, ":%d\r\n", old ? writes : -1);
     else if (old) dprintf(client, "$%d\r\n%s\r\n", sprintf(text, "%ld", old - 1), text);

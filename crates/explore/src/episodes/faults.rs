@@ -170,7 +170,7 @@ pub fn silence(stage: &mut Stage<'_>, target: NodeName, sends_requests: bool) ->
         }
         _ => {
             isolate(stage, target)?;
-            if stage.rng.one_in(2) {
+            if stage.rng.one_in(if sends_requests { 5 } else { 2 }) {
                 stage.reset_connections(&links)?;
             }
         }
@@ -194,9 +194,14 @@ pub fn hold_one_direction(stage: &mut Stage<'_>, target: NodeName) -> Result<Sel
     Ok(links)
 }
 
+/// Only a jump beyond the limit for the recovery shows a timer that waits for the date.
+fn draw_jump(stage: &mut Stage<'_>) -> Span {
+    if stage.rng.one_in(2) { MAX_JUMP } else { stage.draw_time(stage.scale, MAX_JUMP).min(MAX_JUMP) }
+}
+
 /// Sets the date of a server back and that of the others ahead, so that they disagree about its lease.
 pub fn skew_clocks(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let distance = stage.draw_time(stage.scale.times(4), MAX_JUMP);
+    let distance = draw_jump(stage);
     for &server in &stage.shape.servers {
         let offset = if server == target { Offset::Back(distance) } else { Offset::Ahead(distance) };
         stage.inject(ServerAction::Clock(server, ClockFault::Jump { offset }))?;
@@ -345,7 +350,7 @@ fn fill_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 }
 
 fn fail_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let reads = 4 * u64::from(stage.may_fail_reads);
+    let reads = 10 * u64::from(stage.may_fail_reads);
     let access = stage.rng.weighted(&[(3, DiskAccess::Writes), (3, DiskAccess::Syncs), (reads, DiskAccess::Reads)]);
     let servers = draw_disks(stage, target);
     // An error in its log ends most servers before they get to any other file.
@@ -391,7 +396,7 @@ fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 
 /// A wrong date matters most to a server that has to rely on its clock, because it hears from nobody.
 fn jump_clock(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let distance = stage.draw_time(stage.scale, MAX_JUMP);
+    let distance = draw_jump(stage);
     let offset = if stage.rng.one_in(2) { Offset::Ahead(distance) } else { Offset::Back(distance) };
     stage.inject(ServerAction::Clock(target, ClockFault::Jump { offset }))?;
     maybe_isolate(stage, target)

@@ -13,7 +13,7 @@ use crate::run::traffic::Cue;
 
 /// The most faults that follow each other without a rest.
 const MAX_STRIKES: usize = 5;
-/// The longest outage, but at least 10 and at most 100 failover times. Most sessions and connections time out sooner.
+/// The longest outage, but at least 10 and at most 300 failover times. Most sessions and connections time out sooner.
 const MAX_OUTAGE: Span = Span::seconds(100);
 /// The requests in one failover time that overflow small queues and pools.
 const BACKLOG_REQUESTS: u64 = 200;
@@ -130,11 +130,12 @@ impl Episode<'_, '_> {
             stage.send_rounds(2)?;
         }
         if stage.rng.one_in(8) {
-            stage.idle(stage.scale.times(2))?;
+            let time = stage.draw_time(stage.scale, stage.scale.times(16));
+            stage.idle(time)?;
         }
         if stage.active.len() == 1 || !stage.rng.one_in(3) {
             stage.address(&[leader]);
-            stage.send_rounds(2)?;
+            stage.send_rounds(3)?;
         }
         stage.address_all();
         if stage.active.len() > 1 {
@@ -148,14 +149,16 @@ impl Episode<'_, '_> {
     fn disturb_failover(&mut self, leader: NodeName, has_stuck_writes: bool) -> Result<(), Halt> {
         let stage = &mut *self.stage;
         let others = stage.others(leader);
+        if stage.kinds.contains(&CLOCKS) && stage.rng.one_in(3) {
+            faults::skew_clocks(stage, leader)?;
+        }
         match stage.rng.below(12) {
-            0..=3 if has_stuck_writes => restarts::end_somehow(stage, vec![leader]),
-            0..=4 => {
+            0..=4 if has_stuck_writes => restarts::end_somehow(stage, vec![leader]),
+            0..=5 => {
                 let one = stage.rng.one_of(&others);
                 restarts::bounce(stage, vec![one])
             }
-            5 => restarts::bounce(stage, others),
-            6 | 7 if stage.kinds.contains(&CLOCKS) => faults::skew_clocks(stage, leader),
+            6 => restarts::bounce(stage, others),
             _ => Ok(()),
         }
     }
@@ -313,7 +316,10 @@ impl Episode<'_, '_> {
         let (target, stage) = (self.draw_target(None)?, &mut *self.stage);
         let (least, most) = match stage.time_left() {
             Some(left) => (Span(left.0 / 3), left),
-            None => (stage.scale.times(5), MAX_OUTAGE.clamp(stage.scale.times(10), stage.scale.times(100))),
+            None => {
+                let most = MAX_OUTAGE.clamp(stage.scale.times(10), stage.scale.times(300));
+                (Span(most.0 / 3 * 2), most)
+            }
         };
         let time = stage.draw_time(least, most);
         stage.await_requests_in_flight()?;

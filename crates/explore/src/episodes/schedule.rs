@@ -202,6 +202,6 @@ impl EpisodeRun<'_> {
             stage.burst(100)?;
             return stage.idle_to_end();
         };
-        series::run(stage, faults)
+        series::run(stage, faults, self.seed)
     }
 }

@@ -7,12 +7,15 @@ use crate::episodes::stage::{Ambush, Halt, Stage};
 
 /// The number of episodes with a rest, in a window whose time the script does not set.
 const EPISODES: u64 = 6;
+/// In one of this many seeds, such a window has a long outage.
+const LONG_OUTAGE_EVERY: u64 = 7;
 
 /// Runs episodes until the window is over, or else a few of them. If the servers do not recover from one, no further
 /// restart may cure them before the liveness check.
-pub fn run(stage: &mut Stage<'_>, faults: FaultDeck) -> Result<(), Halt> {
+pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Halt> {
     let is_timed = stage.time_left().is_some();
-    let long_outage_at = stage.rng.below(if is_timed { 4 } else { 6 * EPISODES });
+    let has_long_outage = is_timed || seed % LONG_OUTAGE_EVERY == 3;
+    let long_outage_at = has_long_outage.then(|| stage.rng.below(4));
     let mut weights: Vec<_> = SCENARIOS.iter().map(|scenario| 64 * (scenario.weight)(stage)).zip(0..).collect();
     let mut episode = Episode { stage, faults };
     if is_timed && episode.stage.rng.one_in(4) {
@@ -21,7 +24,7 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck) -> Result<(), Halt> {
     }
     for number in 0.. {
         let index = episode.stage.rng.weighted(&weights);
-        let scenario = if number == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index] };
+        let scenario = if Some(number) == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index] };
         // Runs are expensive, so a few of them must cover all scenarios.
         weights[index].0 -= weights[index].0 / 4;
         let begin = episode.stage.now();
