@@ -114,7 +114,10 @@ impl FaultDeck {
 /// Draws the speeds of links and disks for a whole window. Slow ones widen the gaps in which faults do harm.
 pub fn draw_environment(stage: &mut Stage<'_>) -> Result<(), Halt> {
     let slow = Span(stage.scale.0 / 100).min(Span::milliseconds(10));
-    if has_peers(stage.shape) && stage.kinds.contains(&NETWORK) && stage.rng.one_in(3) {
+    if has_peers(stage.shape)
+        && (stage.kinds.contains(&NETWORK) || stage.kinds.contains(&PACKETS))
+        && stage.rng.one_in(3)
+    {
         stage.latency = stage.draw_time(MILLISECOND.times(2), slow);
         let jitter = (stage.kinds.contains(&PACKETS) && stage.rng.one_in(2)).then_some(stage.latency);
         stage.perform(LinkAction::Delay { nodes: SelectedNodes::All, delay: stage.latency, jitter })?;
@@ -211,7 +214,7 @@ pub fn skew_clocks(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> 
 
 fn isolate(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let (mut minority, mut rest) = (vec![target], stage.others(target));
-    while minority.len() + 2 <= rest.len() && stage.rng.one_in(2) {
+    while minority.len() + 2 < rest.len() && stage.rng.one_in(2) {
         minority.push(rest.remove(stage.rng.index(rest.len())));
     }
     stage.inject(LinkAction::Cut(SelectedLinks::both_ways(minority, rest)))
@@ -326,10 +329,10 @@ fn crash_all(stage: &mut Stage<'_>, _: NodeName) -> Result<(), Halt> {
 /// For a server that is down, the calls are those of its recovery.
 fn crash_at_call(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     if stage.rng.one_in(3) && stage.run.cluster().is_alive(target) {
-        stage.perform(ServerAction::Crash(target.into()))?;
+        stage.inject(ServerAction::Crash(target.into()))?;
     }
-    let most = stage.rng.one_of(&[4, 16]);
-    let calls = stage.rng.below(most);
+    let max = stage.rng.one_of(&[4, 16]);
+    let calls = stage.rng.below(max);
     if stage.rng.one_in(2) {
         stage.perform(ServerAction::Disk(target.into(), DiskFault::Torn))?;
     }
@@ -388,8 +391,11 @@ pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<()
 
 fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     // A sync in progress outlasts the heal, and must not reach the user's checks.
-    let most = stage.scale.times(8).min(stage.time_left().map_or(Span::seconds(60), |left| Span(left.0 / 2)));
-    let by = stage.draw_time(Span(most.0 / 8), most);
+    let max = stage.scale.times(8).min(stage.time_left().map_or(Span::seconds(60), |left| Span(left.0 / 2)));
+    // Only `load` keeps the timeouts of a workload independent of slow disks.
+    let has_workload = stage.plan.actions().any(|action| action.workload_time().is_some());
+    let max = if has_workload && stage.load.is_none() { max.min(MAX_DELAY) } else { max };
+    let by = stage.draw_time(Span(max.0 / 8), max);
     stage.inject(ServerAction::Disk(target.into(), DiskFault::Slow { by }))?;
     stage.burst(10)
 }
@@ -428,6 +434,6 @@ fn lose_data(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
         stage.burst(20)?;
         return stage.inject(ServerAction::Crash(target.into()));
     }
-    stage.inject(ServerAction::Kill(target.into()))?;
-    stage.perform(ServerAction::Disk(target.into(), DiskFault::Wipe))
+    stage.kill(&[target])?;
+    stage.inject(ServerAction::Disk(target.into(), DiskFault::Wipe))
 }

@@ -248,7 +248,7 @@ impl Stage<'_> {
             self.idle(Span(self.scale.0 / 4 * quarters))?;
             self.send_rounds(1)?;
         }
-        self.ambush = None;
+        self.trigger = None;
         self.heal_all()?;
         self.run.probe_workload()?;
         Ok(is_served)
@@ -259,7 +259,8 @@ impl Stage<'_> {
     pub fn find_leader(&mut self) -> Result<Option<NodeName>, Halt> {
         let mut statements = self.run.plan.lines.iter().filter_map(|line| line.statement());
         // The command of `role` may block until its time limit at a faulty server.
-        if self.active.is_empty() && statements.any(|statement| statement.action.facts().tells_leader) {
+        let is_healthy = self.active.is_empty() && self.hit.iter().all(|it| self.run.cluster().runs_program(*it));
+        if is_healthy && statements.any(|statement| statement.action.facts().tells_leader) {
             self.perform(Action::PrintLeader)?;
             return Ok(self.run.cluster().leader().filter(|leader| self.shape.servers.contains(leader)));
         }

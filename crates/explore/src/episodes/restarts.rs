@@ -13,7 +13,7 @@ pub fn restart_cluster(stage: &mut Stage<'_>) -> Result<(), Halt> {
     if stage.kinds.contains(&POWER) && stage.rng.one_in(2) {
         end(stage, ServerAction::Crash(SelectedNodes::All))?;
     } else {
-        end_somehow(stage, servers)?;
+        end_randomly(stage, servers)?;
     }
     stage.heal_all()
 }
@@ -21,7 +21,7 @@ pub fn restart_cluster(stage: &mut Stage<'_>) -> Result<(), Halt> {
 /// Returns the weights of the ways in which the search may end these servers.
 fn endings(stage: &Stage<'_>, servers: &SelectedNodes) -> Vec<(u64, ServerAction)> {
     let mut endings = Vec::new();
-    if stage.kinds.contains(&PROCESSES) {
+    if stage.kinds.contains(&PROCESSES) || stage.has_disk_error() {
         endings.push((2, ServerAction::Kill(servers.clone())));
     }
     if stage.kinds.contains(&POWER) {
@@ -39,11 +39,11 @@ pub fn can_end_servers(stage: &Stage<'_>) -> bool {
 }
 
 /// Ends those of these servers that run, if the search may.
-pub fn end_somehow(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(), Halt> {
+pub fn end_randomly(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(), Halt> {
     end_in_drawn_way(stage, servers, true)
 }
 
-/// Like [`end_somehow`], but gives them no time to finish anything.
+/// Like [`end_randomly`], but gives them no time to finish anything.
 pub fn end_abruptly(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(), Halt> {
     end_in_drawn_way(stage, servers, false)
 }
@@ -62,7 +62,7 @@ fn end_in_drawn_way(stage: &mut Stage<'_>, mut servers: Vec<NodeName>, may_shut_
 
 /// Ends servers and restarts them at once, if the search may.
 pub fn bounce(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(), Halt> {
-    end_somehow(stage, servers.clone())?;
+    end_randomly(stage, servers.clone())?;
     stage.restart(servers)
 }
 
@@ -76,15 +76,13 @@ pub fn interrupt(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 }
 
 /// Executes a kill, a stop or a crash.
-pub fn end(stage: &mut Stage<'_>, mut ending: ServerAction) -> Result<(), Halt> {
+pub fn end(stage: &mut Stage<'_>, ending: ServerAction) -> Result<(), Halt> {
     let servers = ending.targets().among(&stage.shape.servers);
     if !servers.iter().any(|server| stage.run.cluster().is_alive(*server)) {
         return Ok(());
     }
-    if matches!(ending, ServerAction::Kill(_)) && servers.iter().any(|it| stage.with_failed_syncs.contains(it)) {
-        ending = ServerAction::Crash(ending.targets());
-    }
     match &ending {
+        ServerAction::Kill(_) => return stage.kill(&servers),
         ServerAction::Crash(crashed) if stage.rng.one_in(2) => {
             stage.perform(ServerAction::Disk(crashed.clone(), DiskFault::Torn))?;
         }

@@ -133,7 +133,7 @@ impl Episode<'_, '_> {
             let time = stage.draw_time(stage.scale, stage.scale.times(16));
             stage.idle(time)?;
         }
-        if stage.active.len() == 1 || !stage.rng.one_in(3) {
+        if stage.active.len() <= 1 || !stage.rng.one_in(3) {
             stage.address(&[leader]);
             stage.send_rounds(3)?;
         }
@@ -153,7 +153,7 @@ impl Episode<'_, '_> {
             faults::skew_clocks(stage, leader)?;
         }
         match stage.rng.below(12) {
-            0..=4 if has_stuck_writes => restarts::end_somehow(stage, vec![leader]),
+            0..=4 if has_stuck_writes => restarts::end_randomly(stage, vec![leader]),
             0..=5 => {
                 let one = stage.rng.one_of(&others);
                 restarts::bounce(stage, vec![one])
@@ -198,7 +198,7 @@ impl Episode<'_, '_> {
         stage.await_requests_in_flight()?;
         let last = if leader == absent || stage.rng.one_in(5) { stage.rng.one_of(&others) } else { leader };
         let ended = if stage.rng.one_in(3) { vec![last] } else { others };
-        restarts::end_somehow(stage, ended)?;
+        restarts::end_randomly(stage, ended)?;
         stage.heal_from(0)?;
         stage.restart(stage.others(last))?;
         self.serve_under_faults()
@@ -314,14 +314,14 @@ impl Episode<'_, '_> {
     /// Takes a server away for much longer than a failover takes.
     fn cause_long_outage(&mut self) -> Result<(), Halt> {
         let (target, stage) = (self.draw_target(None)?, &mut *self.stage);
-        let (least, most) = match stage.time_left() {
+        let (min, max) = match stage.time_left() {
             Some(left) => (Span(left.0 / 3), left),
             None => {
-                let most = MAX_OUTAGE.clamp(stage.scale.times(10), stage.scale.times(300));
-                (Span(most.0 / 3 * 2), most)
+                let max = MAX_OUTAGE.clamp(stage.scale.times(10), stage.scale.times(300));
+                (Span(max.0 / 3 * 2), max)
             }
         };
-        let time = stage.draw_time(least, most);
+        let time = stage.draw_time(min, max);
         stage.await_requests_in_flight()?;
         self.take_away(target)?;
         self.stage.idle(time)?;
@@ -345,7 +345,7 @@ impl Episode<'_, '_> {
 
     fn take_away(&mut self, target: NodeName) -> Result<(), Halt> {
         if restarts::can_end_servers(self.stage) && self.stage.rng.one_in(2) {
-            return restarts::end_somehow(self.stage, vec![target]);
+            return restarts::end_randomly(self.stage, vec![target]);
         }
         self.faults.strike(self.stage, target, |effect| effect == Effect::Silences)
     }

@@ -105,7 +105,7 @@ impl EpisodeRun<'_> {
             shape: &schedule.cluster,
             kinds: schedule.kinds.without(spared),
             compacts: self.calibration.compacts,
-            ambush: None,
+            trigger: None,
             rng,
             traffic,
             observer: self.observer.clone(),
@@ -118,7 +118,8 @@ impl EpisodeRun<'_> {
             slots: Vec::new(),
             active: Vec::new(),
             hit: BTreeSet::new(),
-            with_failed_syncs: Vec::new(),
+            needs_restart: BTreeSet::new(),
+            needs_reboot: BTreeSet::new(),
         };
         let mut next = plan.first_slot().position;
         for window in &plan.windows {
@@ -130,7 +131,9 @@ impl EpisodeRun<'_> {
             }
             stage.active.clear();
             stage.hit.clear();
-            stage.ambush = None;
+            stage.needs_restart.clear();
+            stage.needs_reboot.clear();
+            stage.trigger = None;
             stage.run.perform_lines(&plan.recovery_of(&stage.run.plan.lines[begin..], true))?;
         }
         stage.run.perform_lines(&plan.lines[next..])
@@ -138,7 +141,7 @@ impl EpisodeRun<'_> {
 
     /// Returns what the servers must serve. User lines between the faults may take some of them away.
     fn goal(&self) -> Option<ServiceGoal> {
-        let has_user_lines = self.schedule.plan.windows.iter().flat_map(|window| &window.slots).count() > 1;
+        let has_user_lines = self.schedule.plan.acts_between_faults();
         self.calibration.goal.clone().map(|goal| if has_user_lines { ServiceGoal::default() } else { goal })
     }
 

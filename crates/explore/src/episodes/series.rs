@@ -1,9 +1,11 @@
 //! Chooses the episodes of one fault window.
 
+use splitbrain_core::base::Time;
+
 use crate::episodes::faults::FaultDeck;
 use crate::episodes::restarts;
 use crate::episodes::scenarios::{Episode, LONG_OUTAGE, SCENARIOS, Scenario};
-use crate::episodes::stage::{Ambush, Halt, Stage};
+use crate::episodes::stage::{EventTrigger, Halt, Stage};
 
 /// The number of episodes with a rest, in a window whose time the script does not set.
 const EPISODES: u64 = 6;
@@ -37,11 +39,27 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Ha
             };
         }
         play(&mut episode, scenario)?;
-        if !episode.stage.rest(episode.stage.now() - begin)? {
+        if !recover(episode.stage, begin)? {
             break;
         }
     }
     episode.stage.idle_to_end()
+}
+
+/// Rests after an episode, and returns whether the servers serve again. Those that have had a disk error are restarted
+/// now, because a restart at the end of the window would also cure what later episodes have done.
+fn recover(stage: &mut Stage<'_>, episode_begin: Time) -> Result<bool, Halt> {
+    let fault_time = stage.now() - episode_begin;
+    let is_served = stage.rest(fault_time)?;
+    let mut servers = Vec::from_iter(stage.needs_restart.clone());
+    servers.retain(|server| stage.run.cluster().is_alive(*server));
+    // Without a workload, a server may not have met the damage yet.
+    if servers.is_empty() || stage.goal.is_none() {
+        return Ok(is_served);
+    }
+    stage.kill(&servers)?;
+    stage.heal_all()?;
+    stage.rest(fault_time)
 }
 
 /// Injects and heals the faults of one episode.
@@ -51,7 +69,7 @@ fn play(episode: &mut Episode<'_, '_>, scenario: &Scenario) -> Result<(), Halt> 
     stage.run.count(scenario.name);
     let skipped = stage.rng.weighted(&[(3, Some(0)), (1, Some(1)), (1, Some(3)), (11, None)]);
     let assertions = stage.run.cluster().assertions.first_reached_at.len();
-    stage.ambush = Some(Ambush {
+    stage.trigger = Some(EventTrigger {
         new_event: skipped.map(|skipped| stage.observer.new_events() + skipped),
         assertion: assertions + stage.rng.index(2),
         strike: restarts::interrupt,

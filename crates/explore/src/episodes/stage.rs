@@ -48,7 +48,7 @@ pub type Injector = fn(&mut Stage<'_>, NodeName) -> Result<(), Halt>;
 
 /// A fault that interrupts any wait when a server gets somewhere for the first time.
 #[derive(Clone, Copy)]
-pub struct Ambush {
+pub struct EventTrigger {
     /// The index of the awaited new log line or disk call.
     pub new_event: Option<usize>,
     /// The index of the awaited `sometimes` or `reachable` assertion.
@@ -56,7 +56,7 @@ pub struct Ambush {
     pub strike: Injector,
 }
 
-impl Ambush {
+impl EventTrigger {
     fn target(&self, observer: &ActivityObserver, cluster: &SimulatedCluster) -> Option<NodeName> {
         let asserting = cluster.assertions.first_reached_at.get(self.assertion).copied();
         asserting.or_else(|| observer.server_of_new_event(self.new_event?))
@@ -83,18 +83,20 @@ pub struct Stage<'r> {
     pub load: Option<SteeredLoad>,
     /// Whether a burst of requests can make the servers compact their files.
     pub compacts: bool,
-    pub ambush: Option<Ambush>,
+    pub trigger: Option<EventTrigger>,
     /// Whether the supervisors trap reads, which slows them down.
     pub may_fail_reads: bool,
     /// The slots that remain, the current one first. Empty if the window lasts as long as its episodes.
     pub slots: Vec<FaultSlot>,
-    /// The active faults, oldest first.
+    /// The faults that need a heal other than a restart, oldest first.
     pub active: Vec<Action>,
     /// The servers that faults have hit in this window. Others are down because the script says so.
     pub hit: BTreeSet<NodeName>,
-    /// The servers whose syncs may have failed. Their page cache has data that the disk lacks, which a restarted program
-    /// cannot know. So their machines are rebooted.
-    pub with_failed_syncs: Vec<NodeName>,
+    /// The servers that may have got a disk error since their start, after which they need not serve.
+    pub needs_restart: BTreeSet<NodeName>,
+    /// Those of them whose syncs may have failed. Their page cache has data that the disk lacks, which a restarted
+    /// program cannot know. So their machines are rebooted.
+    pub needs_reboot: BTreeSet<NodeName>,
 }
 
 /// Time.
@@ -108,11 +110,11 @@ impl Stage<'_> {
     }
 
     /// Draws a time whose logarithm is about uniform.
-    pub fn draw_time(&mut self, least: Span, most: Span) -> Span {
-        let least = least.max(MILLISECOND).0;
-        let most = most.0.max(least + 1);
-        let from = least << self.rng.below(u64::from(((most - 1) / least).ilog2()) + 1);
-        rounded(Span(from + self.rng.below(from.min(most - from))))
+    pub fn draw_time(&mut self, min: Span, max: Span) -> Span {
+        let min = min.max(MILLISECOND).0;
+        let max = max.0.max(min + 1);
+        let from = min << self.rng.below(u64::from(((max - 1) / min).ilog2()) + 1);
+        rounded(Span(from + self.rng.below(from.min(max - from))))
     }
 
     pub fn wait(&mut self, time: Span) -> Result<(), Halt> {
@@ -132,19 +134,22 @@ impl Stage<'_> {
                 }
                 continue;
             }
-            let (ambush, observer) = (self.ambush, &self.observer);
-            let target = |cluster: &SimulatedCluster| ambush?.target(observer, cluster);
+            let (trigger, observer) = (self.trigger, &self.observer);
+            let target = |cluster: &SimulatedCluster| trigger?.target(observer, cluster);
             self.run.wait_until(time, &mut |cluster| is_reached(cluster) || target(cluster).is_some())?;
             let waited = self.now() - begin;
             if let Some(slot) = self.slots.first_mut() {
                 slot.time.0 = slot.time.0.saturating_sub(waited.0);
             }
             if let Some(server) = target(self.run.cluster())
-                && let Some(ambush) = self.ambush.take()
+                && let Some(trigger) = self.trigger.take()
                 && self.shape.servers.contains(&server)
             {
-                self.run.count("faults at new events");
-                (ambush.strike)(self, server)?;
+                let lines = self.run.plan.lines.len();
+                (trigger.strike)(self, server)?;
+                if self.run.plan.lines.len() > lines {
+                    self.run.count("faults at new events");
+                }
             }
         }
         Ok(())
@@ -171,13 +176,23 @@ impl Stage<'_> {
         let fault = fault.into();
         if let Action::Server(action) = &fault {
             let servers = action.targets().among(&self.shape.servers);
-            if action.fails_syncs() {
-                self.with_failed_syncs.extend(&servers);
+            if self.plan.permits_hang_after(action) {
+                self.needs_restart.extend(&servers);
             }
-            self.hit.extend(servers);
+            if action.fails_syncs() {
+                self.needs_reboot.extend(&servers);
+            }
+            if !matches!(
+                action,
+                ServerAction::Clock(..) | ServerAction::Pause(_) | ServerAction::Disk(_, DiskFault::Slow { .. })
+            ) {
+                self.hit.extend(servers.into_iter().filter(|server| self.run.cluster().is_alive(*server)));
+            }
         }
         self.run.count(counted_as(&fault));
-        self.active.push(fault.clone());
+        if fault.undo().is_some() || matches!(fault, Action::Server(ServerAction::CrashAt(..))) {
+            self.active.push(fault.clone());
+        }
         self.perform(fault)
     }
 
@@ -233,15 +248,23 @@ impl Stage<'_> {
     /// Restarts those of these servers that faults have ended. Nobody waits for them, because they may need a quorum.
     pub fn restart(&mut self, mut servers: Vec<NodeName>) -> Result<(), Halt> {
         servers.retain(|server| self.hit.contains(server) && !self.run.cluster().runs_program(*server));
-        for &server in &servers {
-            if self.with_failed_syncs.contains(&server) && self.run.cluster().is_alive(server) {
-                self.perform(ServerAction::Crash(server.into()))?;
-            }
-        }
+        // A script does not show that a server has exited, so its recovery would restart it once more.
+        self.kill(&Vec::from_iter(servers.iter().copied().filter(|server| self.needs_restart.contains(server))))?;
         if !self.has_disk_error() {
-            self.with_failed_syncs.retain(|server| !servers.contains(server));
+            self.needs_restart.retain(|server| !servers.contains(server));
+            self.needs_reboot.retain(|server| !servers.contains(server));
         }
         if servers.is_empty() { Ok(()) } else { self.perform(ServerAction::RestartWithoutWait(servers.into())) }
+    }
+
+    /// Kills those of these servers that are alive, or crashes them if they need a reboot.
+    pub fn kill(&mut self, servers: &[NodeName]) -> Result<(), Halt> {
+        let alive = servers.iter().copied().filter(|server| self.run.cluster().is_alive(*server));
+        let (crashed, killed): (Vec<_>, Vec<_>) = alive.partition(|server| self.needs_reboot.contains(server));
+        if !crashed.is_empty() {
+            self.inject(ServerAction::Crash(crashed.into()))?;
+        }
+        if killed.is_empty() { Ok(()) } else { self.inject(ServerAction::Kill(killed.into())) }
     }
 
     pub fn others(&self, one: NodeName) -> Vec<NodeName> {
@@ -266,6 +289,7 @@ fn counted_as(fault: &Action) -> &'static str {
         Action::Server(Crash(_) | CrashAt(..)) => "power failures",
         Action::Server(Disk(_, DiskFault::Full)) => "full disks",
         Action::Server(Disk(_, DiskFault::Slow { .. })) => "slow disks",
+        Action::Server(Disk(_, DiskFault::Lie | DiskFault::Wipe)) => "lost disks",
         Action::Server(Disk(..) | FailFiles(..)) => "failing disks",
         Action::Server(Clock(..)) => "wrong clocks",
         _ => unreachable!("episodes inject no `{fault}`"),

@@ -23,14 +23,58 @@ pub struct EpisodeRecovery {
 }
 
 impl Plan {
+    /// Returns whether a correct server may stop serving after a fault, until it is restarted.
+    pub(crate) fn permits_hang_after(&self, fault: &ServerAction) -> bool {
+        match fault {
+            ServerAction::Disk(_, DiskFault::Fail(_)) | ServerAction::FailFiles(..) => true,
+            ServerAction::Disk(_, DiskFault::Full) => {
+                self.recovery.as_ref().is_some_and(|it| it.restarts_after_full_disk)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether a server may start on the page cache that a failed sync has left. A correct one can then lose
+    /// data.
+    pub(crate) fn lacks_reboot(&self) -> bool {
+        use ServerAction::*;
+        let (mut failing, mut unsynced) = (ServerSet::default(), ServerSet::default());
+        for action in self.actions() {
+            let Action::Server(action) = action else { continue };
+            let servers = &action.targets();
+            match action {
+                _ if action.fails_syncs() => {
+                    failing.add(servers);
+                    unsynced.add(servers);
+                }
+                Disk(_, DiskFault::Heal) => failing.remove(servers),
+                Crash(_) => unsynced.remove(servers),
+                Kill(_) | RestartWithoutWait(_) if !unsynced.among(servers).is_empty() => return true,
+                RestartWithoutWait(_) => unsynced.named.extend(failing.among(servers)),
+                _ => {}
+            }
+        }
+        false
+    }
+
+    /// Returns whether the user has lines other than waits between the first and the last fault.
+    pub(crate) fn acts_between_faults(&self) -> bool {
+        let last = self.windows.iter().flat_map(|window| &window.slots).map(|slot| slot.position).max();
+        let first = self.first_slot().position;
+        let mut statements = self.lines[first..last.unwrap_or(first)].iter().filter_map(PlanLine::statement);
+        statements.any(|it| it.action.facts().waits_for.is_none() && it.action.facts().fault_mark.is_none())
+    }
+
     /// Returns the lines that bring back the servers which the faults of a window leave paused, slow or dead. What the
     /// user's own lines have done to servers stays.
     pub(crate) fn recovery_of(&self, window: &[PlanLine], resets_network: bool) -> Vec<PlanLine> {
-        let restarts_after_full_disk = self.recovery.as_ref().is_some_and(|it| it.restarts_after_full_disk);
-        let mut damage = Damage { restarts_after_full_disk, ..Damage::default() };
+        let mut damage = Damage::default();
         for line in window {
             if let Action::Server(action) = &line.action {
                 damage.note(action);
+                if self.permits_hang_after(action) {
+                    damage.needs_restart.extend(action.targets().among(&[]));
+                }
             } else if let Some(time) = line.action.wait_time() {
                 damage.aftermath.0 = damage.aftermath.0.saturating_sub(time.0);
             }
@@ -49,17 +93,16 @@ impl Plan {
 /// happened, so both cases are healed.
 #[derive(Default)]
 struct Damage {
-    restarts_after_full_disk: bool,
-    paused: StoppedServers,
-    dead: StoppedServers,
-    doomed: StoppedServers,
-    faulty_disks: StoppedServers,
+    paused: ServerSet,
+    dead: ServerSet,
+    doomed: ServerSet,
+    faulty_disks: ServerSet,
     /// The servers that may have got `EIO` since their start. They need not serve again without a restart.
-    failed: BTreeSet<NodeName>,
+    needs_restart: BTreeSet<NodeName>,
     /// The servers that were killed or crashed, and not restarted yet.
     ended: BTreeSet<NodeName>,
     /// After a failed sync, only a reboot makes the page cache agree with the disk.
-    has_failed_syncs: bool,
+    needs_reboot: BTreeSet<NodeName>,
     /// For each disk fault that is not healed: how long after its heal a sync may still block, or a server may exit.
     lingering: Vec<(SelectedNodes, Span)>,
     /// What remains of that time for the healed ones.
@@ -76,7 +119,8 @@ impl Damage {
         if matches!(action, Restart(_) | RestartWithoutWait(_)) {
             for server in servers.clone().among(&Vec::from_iter(self.ended.clone())) {
                 if self.ended.remove(&server) && !self.faulty_disks.named.contains(&server) {
-                    self.failed.remove(&server);
+                    self.needs_restart.remove(&server);
+                    self.needs_reboot.remove(&server);
                 }
             }
         }
@@ -85,7 +129,7 @@ impl Damage {
             Resume(_) => self.paused.remove(servers),
             Kill(_) | Crash(_) => {
                 self.dead.add(servers);
-                self.ended.extend(servers.clone().among(&Vec::from_iter(self.failed.clone())));
+                self.ended.extend(servers.clone().among(&Vec::from_iter(self.needs_restart.clone())));
             }
             Restart(_) | RestartWithin(_) => self.dead.remove(servers),
             // The final `restart` waits until these servers are ready.
@@ -108,18 +152,16 @@ impl Damage {
                 // The syncs of several threads may be queued.
                 self.lingering.push((servers.clone(), by.times(3)));
             }
-            Disk(_, fault @ (DiskFault::Full | DiskFault::Lie)) => {
-                if *fault == DiskFault::Full && self.restarts_after_full_disk {
-                    self.failed.extend(servers.clone().among(&[]));
-                }
+            Disk(_, DiskFault::Full | DiskFault::Lie) => {
                 self.faulty_disks.add(servers);
                 self.dead.add(servers);
                 self.lingering.push((servers.clone(), EXIT_TIME));
             }
             Disk(_, DiskFault::Fail(_)) | FailFiles(..) => {
                 self.faulty_disks.add(servers);
-                self.has_failed_syncs |= action.fails_syncs();
-                self.failed.extend(servers.clone().among(&[]));
+                if action.fails_syncs() {
+                    self.needs_reboot.extend(servers.clone().among(&[]));
+                }
             }
             Clock(node, ClockFault::Jump { offset }) => {
                 *self.offsets.entry(*node).or_default() += match offset {
@@ -156,26 +198,29 @@ impl Damage {
         if limit.is_some() && aftermath > Span(0) {
             heals.push(Action::Wait(aftermath));
         }
-        if !self.failed.is_empty() {
-            let end = if self.has_failed_syncs { Crash } else { Kill };
-            heals.push(end(Vec::from_iter(self.failed.clone()).into()).into());
+        let killed = &self.needs_restart - &self.needs_reboot;
+        if !killed.is_empty() {
+            heals.push(Kill(Vec::from_iter(killed).into()).into());
         }
-        if !self.dead.is_empty() || !self.failed.is_empty() || !self.doomed.is_empty() {
+        if !self.needs_reboot.is_empty() {
+            heals.push(Crash(Vec::from_iter(self.needs_reboot).into()).into());
+        }
+        if !self.dead.is_empty() || !self.needs_restart.is_empty() || !self.doomed.is_empty() {
             heals.push(limit.map_or(Restart(SelectedNodes::All), RestartWithin).into());
         }
         heals
     }
 }
 
-/// The servers that one kind of fault may have left stopped.
+/// The servers that one kind of fault may still affect.
 #[derive(Default)]
-struct StoppedServers {
+struct ServerSet {
     /// Whether a fault hit `all`. Only a heal of `all` clears this, because shrinking changes the number of servers.
     has_all: bool,
     named: BTreeSet<NodeName>,
 }
 
-impl StoppedServers {
+impl ServerSet {
     fn add(&mut self, servers: &SelectedNodes) {
         match servers {
             SelectedNodes::All => self.has_all = true,
@@ -188,6 +233,13 @@ impl StoppedServers {
             SelectedNodes::All => *self = Self::default(),
             SelectedNodes::Only(servers) => self.named.retain(|server| !servers.contains(server)),
         }
+    }
+
+    /// Returns the named servers that are among these.
+    fn among(&self, servers: &SelectedNodes) -> Vec<NodeName> {
+        let mut common = servers.clone().among(&Vec::from_iter(self.named.clone()));
+        common.retain(|server| self.named.contains(server));
+        common
     }
 
     fn is_empty(&self) -> bool {
@@ -206,6 +258,26 @@ mod tests {
     fn recovery(faults: &[Action]) -> String {
         let window: Vec<_> = faults.iter().cloned().map(PlanLine::fault).collect();
         Plan::from_iter(Plan::default().recovery_of(&window, false)).to_string()
+    }
+
+    #[test]
+    fn a_restart_after_a_failed_sync_needs_a_crash() {
+        use ServerAction::*;
+        for (lines, lacks_reboot) in [("fhr", true), ("fkhr", true), ("fcrhr", true), ("fchrkr", false), ("kr", false)]
+        {
+            let action = |letter| match letter {
+                'f' => Disk(servers(&[1]), DiskFault::Fail(DiskAccess::Syncs)).into(),
+                'h' => Disk(servers(&[1]), DiskFault::Heal).into(),
+                'c' => on(Crash, 1),
+                'k' => on(Kill, 1),
+                _ => on(RestartWithoutWait, 1),
+            };
+            assert_eq!(
+                Plan::from_iter(lines.chars().map(action).map(PlanLine::fault)).lacks_reboot(),
+                lacks_reboot,
+                "{lines}"
+            );
+        }
     }
 
     #[test]

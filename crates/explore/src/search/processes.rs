@@ -92,6 +92,9 @@ impl ProgramRunner {
                 is_cut_short.set(true);
                 return None;
             }
+            if has_failed.get() && plan.lacks_reboot() && !found.plan.lacks_reboot() {
+                return None;
+            }
             on_attempt();
             // A plan that merely isolates a restarted server would still fail after the bug is fixed.
             let failure = self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())?;

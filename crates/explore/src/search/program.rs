@@ -51,6 +51,11 @@ impl ProgramSearch {
             if liveness.of_majority && schedule.cluster.servers.len() < 3 {
                 return Err(format!("{option} requires at least three servers"));
             }
+            if liveness.of_majority && schedule.plan.acts_between_faults() {
+                return Err(format!(
+                    "{option} allows only `wait` between the first and the last fault, because other lines may take servers away"
+                ));
+            }
             schedule.needs_supervisor.get_or_insert_with(|| option.to_owned());
         }
         Ok(Self { schedule, shrink_limit, liveness, calibration: OnceLock::new() })

@@ -75,9 +75,9 @@ impl WorkloadRun {
         self.workload.changes_nothing(call.body()) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
     }
 
-    /// Returns the servers that have clients.
+    /// Returns the servers that get requests before the final ones.
     pub fn servers(&self) -> BTreeSet<NodeName> {
-        self.clients.iter().map(|client| client.server).collect()
+        self.clients[..self.pace.clients].iter().map(|client| client.server).collect()
     }
 
     /// Returns the servers at which a read, or else a write, has succeeded among `operations[first..]`.

@@ -222,7 +222,10 @@ impl WorkloadRun {
     /// Returns a free client of a server. Two take turns, and the others are used only while these wait, because each
     /// client costs a connection or a process.
     fn free_client_of(&self, server: NodeName) -> Option<usize> {
-        let free = self.clients.iter().enumerate().filter(|(_, it)| it.server == server && it.pending.is_none());
+        let free = self.clients[..self.pace.clients]
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.server == server && it.pending.is_none());
         free.take(2).min_by_key(|(_, client)| client.last_request).map(|(index, _)| index)
     }
 
