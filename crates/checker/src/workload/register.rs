@@ -214,6 +214,9 @@ impl Workload for UniqueRegisters {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = check_keys(operations, &self.others, evidence);
         report.unknown.extend(unread_keys(operations));
+        if operations.iter().all(|call| call.is_last) {
+            report.unknown.push("no request was sent; raise `rate`, `time` or `load`".to_owned());
+        }
         report
     }
 }

@@ -389,7 +389,7 @@ pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<()
     Ok(())
 }
 
-fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
+pub fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     // A sync in progress outlasts the heal, and must not reach the user's checks.
     let max = stage.scale.times(8).min(stage.time_left().map_or(Span::seconds(60), |left| Span(left.0 / 2)));
     // Only `load` keeps the timeouts of a workload independent of slow disks.

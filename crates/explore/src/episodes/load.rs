@@ -262,7 +262,11 @@ impl Stage<'_> {
         let is_healthy = self.active.is_empty() && self.hit.iter().all(|it| self.run.cluster().runs_program(*it));
         if is_healthy && statements.any(|statement| statement.action.facts().tells_leader) {
             self.perform(Action::PrintLeader)?;
-            return Ok(self.run.cluster().leader().filter(|leader| self.shape.servers.contains(leader)));
+            let leader = self.run.cluster().leader().filter(|leader| self.shape.servers.contains(leader));
+            *self.has_role_named_leader.get_or_insert(false) |= leader.is_some();
+            if leader.is_some() {
+                return Ok(leader);
+            }
         }
         let mut by_latency = BTreeMap::<Span, Vec<NodeName>>::new();
         if let Some(workload) = self.run.runner.workload() {

@@ -63,7 +63,7 @@ pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "late responses",
         play: |episode| episode.delay_responses(),
-        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&PACKETS) { 9 } else { 0 },
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&PACKETS) { 12 } else { 0 },
     },
     Scenario {
         name: "backlogs",
@@ -288,9 +288,15 @@ impl Episode<'_, '_> {
         restarts::restart_cluster(self.stage)
     }
 
-    /// Lets requests take effect while their responses are held. Finds wrong retries, and mixed-up responses.
+    /// Lets requests take effect while their responses are late. Finds wrong timeouts and retries, and mixed-up responses.
     fn delay_responses(&mut self) -> Result<(), Halt> {
         let (leader, stage) = (self.leader()?, &mut *self.stage);
+        stage.await_requests_in_flight()?;
+        if stage.kinds.contains(&DISKS) && stage.rng.one_in(3) {
+            faults::stall_disk(stage, leader)?;
+            stage.idle(stage.scale)?;
+            return self.serve_under_faults();
+        }
         let links = faults::hold_one_direction(stage, leader)?;
         stage.send_rounds(3)?;
         if !stage.rng.one_in(3) {

@@ -23,6 +23,7 @@ use crate::run::traffic::TrafficObserver;
 /// In one of this many seeds, no server of a cluster is ended.
 const SPARING_EVERY: u64 = 8;
 
+const NO_LEADER: &str = "`role` never named a leader, so the search guessed it; check that command";
 const NO_LIVENESS: &str = "liveness was not checked, because reads and writes did not succeed even without faults";
 
 /// What the servers must do besides passing the checks of their script.
@@ -106,6 +107,7 @@ impl EpisodeRun<'_> {
             kinds: schedule.kinds.without(spared),
             compacts: self.calibration.compacts,
             trigger: None,
+            has_role_named_leader: None,
             rng,
             traffic,
             observer: self.observer.clone(),
@@ -128,6 +130,9 @@ impl EpisodeRun<'_> {
             let begin = stage.run.plan.lines.len();
             if let Err(Halt::Run(end)) = self.fill(&mut stage, window) {
                 return Err(end);
+            }
+            if stage.has_role_named_leader == Some(false) {
+                stage.run.runner.report_gaps([Gap::warning(GapKind::Other, NO_LEADER)])?;
             }
             stage.active.clear();
             stage.hit.clear();
@@ -155,6 +160,8 @@ impl EpisodeRun<'_> {
         let mut checks = vec![Action::Probe(goal, limit)];
         if self.liveness.of_majority {
             let (mut minority, mut majority) = (Vec::new(), self.schedule.cluster.servers.clone());
+            // Consecutive seeds try each server.
+            minority.push(majority.remove((self.seed % majority.len() as u64) as usize));
             while minority.len() + 2 < majority.len() {
                 minority.push(majority.remove(rng.index(majority.len())));
             }

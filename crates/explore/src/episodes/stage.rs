@@ -83,6 +83,8 @@ pub struct Stage<'r> {
     pub load: Option<SteeredLoad>,
     /// Whether a burst of requests can make the servers compact their files.
     pub compacts: bool,
+    /// `None` if the command of `role` has not run.
+    pub has_role_named_leader: Option<bool>,
     pub trigger: Option<EventTrigger>,
     /// Whether the supervisors trap reads, which slows them down.
     pub may_fail_reads: bool,
@@ -229,6 +231,13 @@ impl Stage<'_> {
             Action::Server(ServerAction::CrashAt(server, _)) if cluster.has_pending_crash(*server) => {
                 self.perform(ServerAction::CancelCrash((*server).into()))?;
             }
+            // A server that restarts itself, as PostgreSQL does, must fail again instead of trusting its page cache.
+            Action::Server(action)
+                if action.fails_syncs() && action.targets().among(&[]).iter().any(|it| cluster.runs_program(*it)) =>
+            {
+                self.drain()?;
+                self.wait(self.startup)?;
+            }
             // Otherwise TCP would deliver everything that the cut has lost.
             Action::Link(LinkAction::Cut(links)) if self.rng.one_in(2) => self.reset_connections(links)?,
             _ => {}
@@ -248,6 +257,14 @@ impl Stage<'_> {
     /// Restarts those of these servers that faults have ended. Nobody waits for them, because they may need a quorum.
     pub fn restart(&mut self, mut servers: Vec<NodeName>) -> Result<(), Halt> {
         servers.retain(|server| self.hit.contains(server) && !self.run.cluster().runs_program(*server));
+        // The reboot after such a start would leave lock files without their contents.
+        for fault in &self.active {
+            if let Action::Server(action) = fault
+                && action.fails_syncs()
+            {
+                servers.retain(|server| !action.targets().among(&[]).contains(server));
+            }
+        }
         // A script does not show that a server has exited, so its recovery would restart it once more.
         self.kill(&Vec::from_iter(servers.iter().copied().filter(|server| self.needs_restart.contains(server))))?;
         if !self.has_disk_error() {

@@ -187,7 +187,7 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
     let suspect = refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(fallback);
     let refusal = suspect.map(|(_, words)| format!(", although {words} was rejected"));
     if shown.is_some() && possible.is_empty() {
-        return refusal.unwrap_or_else(|| ", although no client wrote that value".to_owned());
+        return refusal.unwrap_or_else(|| ", although no client wrote that value to this key".to_owned());
     }
     let is_earlier = |call: &Call| call.succeeded().is_some_and(|answered| answered < broken.begun);
     let agrees = |call: &Call| shown.is_some() && call.written().or(call.found()) == shown;

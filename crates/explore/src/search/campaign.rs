@@ -168,8 +168,8 @@ impl Campaign<'_> {
                 (file_name(*servers, &found.failure.kind, seed), servers.bug.map(|bug| bug.name))
             }
             SearchSubject::Program(search) => {
-                if let Some(advice) = search.full_disk_advice(&found) {
-                    self.warn(format!("seed {seed}: {advice}"));
+                if let Some(caveat) = search.caveat(&found) {
+                    self.warn(format!("seed {seed}: {caveat}"));
                 }
                 (format!("{}-{seed}.txt", search.schedule.name()), None)
             }

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use splitbrain_core::base::log_target::SEARCH;
-use splitbrain_core::fault::DiskFault;
+use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_core::gap::GapKind;
 
 use crate::action::{Action, ServerAction};
@@ -75,13 +75,21 @@ impl ProgramSearch {
         Some(format!("{calibration}; after the faults they had to serve within {limit} (--recovery-limit)"))
     }
 
-    /// Returns advice for an outage whose plan fills a disk.
-    pub(super) fn full_disk_advice(&self, found: &Counterexample) -> Option<&'static str> {
-        let is_outage = found.failure.cause == FailureCause::Outage;
-        let fills_disk =
-            found.plan.actions().any(|it| matches!(it, Action::Server(ServerAction::Disk(_, DiskFault::Full))));
-        (is_outage && fills_disk && !self.liveness.restarts_after_full_disk)
-            .then_some("if the servers need a restart after a full disk by design, add --restart-after-full-disk")
+    /// Returns a warning if a failure may be one that the system permits.
+    pub(super) fn caveat(&self, found: &Counterexample) -> Option<&'static str> {
+        let may_be_by_design = found.failure.cause == FailureCause::Outage && !self.liveness.restarts_after_full_disk;
+        found.plan.actions().find_map(|action| match action {
+            Action::Server(ServerAction::Disk(_, DiskFault::Full)) if may_be_by_design => {
+                Some("if the servers need a restart after a full disk by design, add --restart-after-full-disk")
+            }
+            Action::Server(ServerAction::Disk(_, DiskFault::Lie | DiskFault::Wipe)) => {
+                Some("a disk has lost data, which a correct system may not survive")
+            }
+            Action::Server(ServerAction::Clock(_, ClockFault::Rate { .. })) => {
+                Some("a clock has drifted, which a correct system may not survive")
+            }
+            _ => None,
+        })
     }
 
     /// Executes the runs of a seed until one fails.

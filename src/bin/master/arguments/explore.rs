@@ -62,7 +62,7 @@ pub struct ExploreArguments {
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
     /// Client workload to run against the servers that --run starts [default: register with `survivable` and
-    /// the other faults that need the supervisor, otherwise lin-kv].
+    /// the other faults that only episodes have, otherwise lin-kv].
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = workloads())]
     pub workload: Option<String>,
     /// Virtual time within which the workload's reads and writes must succeed again after the faults [default: 120s plus

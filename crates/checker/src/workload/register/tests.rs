@@ -74,6 +74,7 @@ fn each_anomaly_is_shown_with_its_write_however_old() {
 fn a_value_without_a_final_read_is_undecided() {
     let cases = [
         ("write 1 ok, read 1", 1),
+        ("final nothing", 1),
         ("write 1 ok, final rejected, final timeout", 1),
         ("write 1 timeout, read 1, final rejected", 1),
         ("write 1 ok, final rejected, final 1, final timeout", 0),

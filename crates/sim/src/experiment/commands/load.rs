@@ -200,7 +200,13 @@ fn report_outage(
     const LOG_LINES: usize = 3;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
     let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
-    let (mut text, mut evidence, mut events) = (format!("{missing} within {limit}"), String::new(), Vec::new());
+    let among = match &goal.servers {
+        Some(servers) if missing.server.is_none() => {
+            format!(" of {}", Vec::from_iter(servers.iter().map(NodeName::to_string)).join(","))
+        }
+        _ => String::new(),
+    };
+    let (mut text, mut evidence, mut events) = (format!("{missing}{among} within {limit}"), String::new(), Vec::new());
     let mut has_cause = false;
     for server in servers.unwrap_or_else(|| Vec::from_iter(run.servers())) {
         let state = match run.last_errors.get(&server) {
