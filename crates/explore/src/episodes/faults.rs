@@ -372,8 +372,13 @@ fn fail_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     stage.inject(ServerAction::Disk(servers.clone().into(), DiskFault::Fail(access)))?;
     // Most servers read only when they start.
     if access == DiskAccess::Reads {
-        bounce(stage, servers)?;
+        bounce(stage, servers.clone())?;
         stage.idle(stage.startup)?;
+        if servers.iter().any(|server| stage.run.cluster().runs_program(*server)) {
+            // One that has started all the same needs the others to show what it lacks.
+            stage.heal_all()?;
+            stage.await_write()?;
+        }
     }
     stage.send_rounds(2)
 }

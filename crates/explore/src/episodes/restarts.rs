@@ -43,6 +43,14 @@ pub fn end_randomly(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(),
     end_in_drawn_way(stage, servers, true)
 }
 
+/// Lets a server run its code for a shutdown, if the search may, or else ends it in another way.
+pub fn shut_down(stage: &mut Stage<'_>, server: NodeName) -> Result<(), Halt> {
+    if stage.kinds.contains(&STOPS) && stage.shape.has_packets && stage.run.cluster().is_running(server) {
+        return end(stage, ServerAction::Stop { servers: server.into(), is_graceful: true });
+    }
+    end_randomly(stage, vec![server])
+}
+
 /// Like [`end_randomly`], but gives them no time to finish anything.
 pub fn end_abruptly(stage: &mut Stage<'_>, servers: Vec<NodeName>) -> Result<(), Halt> {
     end_in_drawn_way(stage, servers, false)

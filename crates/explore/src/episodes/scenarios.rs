@@ -33,17 +33,17 @@ pub static SCENARIOS: &[Scenario] = &[
         name: "random sequences",
         play: |episode| episode.strike_repeatedly(),
         // The others aim at a workload.
-        weight: |stage| if stage.goal.is_some() { 22 } else { 100 },
+        weight: |stage| if stage.goal.is_some() { 20 } else { 100 },
     },
     Scenario {
         name: "deposed leaders",
         play: |episode| episode.depose_leader(),
-        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&NETWORK) { 40 } else { 0 },
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&NETWORK) { 38 } else { 0 },
     },
     Scenario {
         name: "changes of the quorum",
         play: |episode| episode.change_quorum(),
-        weight: |stage| if stage.is_cluster() && restarts::can_end_servers(stage) { 12 } else { 0 },
+        weight: |stage| if stage.is_cluster() && restarts::can_end_servers(stage) { 16 } else { 0 },
     },
     Scenario {
         name: "interrupted catch-ups",
@@ -153,12 +153,13 @@ impl Episode<'_, '_> {
             faults::skew_clocks(stage, leader)?;
         }
         match stage.rng.below(12) {
-            0..=4 if has_stuck_writes => restarts::end_randomly(stage, vec![leader]),
-            0..=5 => {
+            0..=2 if has_stuck_writes => restarts::shut_down(stage, leader),
+            3..=5 if has_stuck_writes => restarts::end_randomly(stage, vec![leader]),
+            0..=6 => {
                 let one = stage.rng.one_of(&others);
                 restarts::bounce(stage, vec![one])
             }
-            6 => restarts::bounce(stage, others),
+            7 => restarts::bounce(stage, others),
             _ => Ok(()),
         }
     }
@@ -264,11 +265,11 @@ impl Episode<'_, '_> {
             restarts::interrupt(self.stage, target)?;
         }
         self.stage.heal_all()?;
-        if self.stage.rng.one_in(2) {
+        // A new leader would cure a follower that is stuck.
+        if self.stage.rng.one_in(2) || !self.stage.rest(self.stage.scale)? {
             return Ok(());
         }
         // Clients may see what the follower has received only if it takes over.
-        self.stage.idle(self.stage.scale.times(2))?;
         if self.stage.rng.one_in(2) {
             restarts::bounce(self.stage, vec![target])?;
         }
@@ -350,7 +351,7 @@ impl Episode<'_, '_> {
     }
 
     fn take_away(&mut self, target: NodeName) -> Result<(), Halt> {
-        if restarts::can_end_servers(self.stage) && self.stage.rng.one_in(2) {
+        if restarts::can_end_servers(self.stage) && !self.stage.rng.one_in(3) {
             return restarts::end_randomly(self.stage, vec![target]);
         }
         self.faults.strike(self.stage, target, |effect| effect == Effect::Silences)
