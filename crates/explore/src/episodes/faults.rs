@@ -400,7 +400,7 @@ pub fn stall_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     // Only `load` keeps the timeouts of a workload independent of slow disks.
     let has_workload = stage.plan.actions().any(|action| action.workload_time().is_some());
     let max = if has_workload && stage.load.is_none() { max.min(MAX_DELAY) } else { max };
-    let by = stage.draw_time(Span(max.0 / 8), max);
+    let by = stage.draw_time(Span(max.0 / 5), max);
     stage.inject(ServerAction::Disk(target.into(), DiskFault::Slow { by }))?;
     stage.burst(10)
 }

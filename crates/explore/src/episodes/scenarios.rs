@@ -48,7 +48,7 @@ pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "interrupted catch-ups",
         play: |episode| episode.leave_follower_behind(),
-        weight: |stage| if stage.is_cluster() { 7 } else { 0 },
+        weight: |stage| if stage.is_cluster() && can_take_away(stage) { 7 } else { 0 },
     },
     Scenario {
         name: "bursts of writes",
@@ -63,15 +63,19 @@ pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "late responses",
         play: |episode| episode.delay_responses(),
-        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&PACKETS) { 12 } else { 0 },
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&PACKETS) { 9 } else { 0 },
+    },
+    Scenario {
+        name: "stalled leaders",
+        play: |episode| episode.stall_leader(),
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&DISKS) { 6 } else { 0 },
     },
     Scenario {
         name: "backlogs",
         play: |episode| episode.build_backlog(),
-        weight: |stage| match stage.load {
-            Some(_) if stage.is_cluster() && !restarts::can_end_servers(stage) => 20,
-            Some(_) if stage.is_cluster() => 1,
-            _ => 0,
+        weight: |stage| {
+            let applies = stage.load.is_some() && stage.is_cluster() && stage.kinds.contains(&NETWORK);
+            u64::from(applies) * if restarts::can_end_servers(stage) { 1 } else { 20 }
         },
     },
 ];
@@ -79,6 +83,10 @@ pub static SCENARIOS: &[Scenario] = &[
 /// It is expensive, so a window has at most one.
 pub static LONG_OUTAGE: Scenario =
     Scenario { name: "long outages", play: |episode| episode.cause_long_outage(), weight: |_| 0 };
+
+fn can_take_away(stage: &Stage<'_>) -> bool {
+    stage.kinds.contains(&NETWORK) || restarts::can_end_servers(stage)
+}
 
 /// What a scenario acts on.
 pub struct Episode<'s, 'r> {
@@ -289,15 +297,10 @@ impl Episode<'_, '_> {
         restarts::restart_cluster(self.stage)
     }
 
-    /// Lets requests take effect while their responses are late. Finds wrong timeouts and retries, and mixed-up responses.
+    /// Lets requests take effect while their responses are held. Finds wrong retries, and mixed-up responses.
     fn delay_responses(&mut self) -> Result<(), Halt> {
         let (leader, stage) = (self.leader()?, &mut *self.stage);
         stage.await_requests_in_flight()?;
-        if stage.kinds.contains(&DISKS) && stage.rng.one_in(3) {
-            faults::stall_disk(stage, leader)?;
-            stage.idle(stage.scale)?;
-            return self.serve_under_faults();
-        }
         let links = faults::hold_one_direction(stage, leader)?;
         stage.send_rounds(3)?;
         if !stage.rng.one_in(3) {
@@ -306,6 +309,15 @@ impl Episode<'_, '_> {
             stage.send_rounds(2)?;
         }
         if stage.rng.one_in(2) { stage.reset_connections(&links) } else { Ok(()) }
+    }
+
+    /// Blocks the leader in a sync, while its other threads and its connections stay alive. Finds wrong timeouts, and
+    /// work that goes on after a failover.
+    fn stall_leader(&mut self) -> Result<(), Halt> {
+        let leader = self.leader()?;
+        faults::stall_disk(self.stage, leader)?;
+        self.stage.idle(self.stage.scale)?;
+        self.serve_under_faults()
     }
 
     /// Keeps asking a leader that waits for a peer. Finds leaks, and queues that overflow.
@@ -351,7 +363,8 @@ impl Episode<'_, '_> {
     }
 
     fn take_away(&mut self, target: NodeName) -> Result<(), Halt> {
-        if restarts::can_end_servers(self.stage) && !self.stage.rng.one_in(3) {
+        let is_silenced = self.stage.kinds.contains(&NETWORK) && self.stage.rng.one_in(3);
+        if !is_silenced && restarts::can_end_servers(self.stage) {
             return restarts::end_randomly(self.stage, vec![target]);
         }
         self.faults.strike(self.stage, target, |effect| effect == Effect::Silences)
