@@ -18,9 +18,6 @@ if [ ! -d "$1/db" ]; then
     cp -r postgres-template "$1/db"
     sync -f "$1/db"
 fi
-# A crash during a start can leave a lock file without a pid, which PostgreSQL leaves to the operator.
-grep -qs "^[0-9]" "$1/db/postmaster.pid" || rm -f "$1/db/postmaster.pid"
-# For `restart_after_crash`, see ../postgres-wal-replay.txt.
 exec postgres -D "$1/db" -h '*' -k '' -c shared_buffers=2MB -c checkpoint_timeout=30s -c io_method=sync \
-    -c restart_after_crash=off \
+    -c autovacuum=off -c max_connections=40 -c max_files_per_process=64 -c jit=off -c huge_pages=off \
     -c recovery_init_sync_method=syncfs -c max_logical_replication_workers=0 -c bgwriter_delay=2s -c wal_writer_delay=2s
