@@ -289,6 +289,7 @@ impl FaultKinds {
         self.0.contains(&kind)
     }
 
+    #[cfg(feature = "processes")]
     pub(crate) fn without(&self, kinds: &[&FaultKind]) -> Self {
         Self(self.0.iter().copied().filter(|kind| !kinds.contains(kind)).collect())
     }

@@ -36,6 +36,7 @@ impl Plan {
 
     /// Returns whether a server may start on the page cache that a failed sync has left. A correct one can then lose
     /// data.
+    #[cfg(feature = "processes")]
     pub(crate) fn lacks_reboot(&self) -> bool {
         use ServerAction::*;
         let (mut failing, mut unsynced) = (ServerSet::default(), ServerSet::default());
@@ -58,6 +59,7 @@ impl Plan {
     }
 
     /// Returns whether the user has lines other than waits between the first and the last fault.
+    #[cfg(feature = "processes")]
     pub(crate) fn acts_between_faults(&self) -> bool {
         let last = self.windows.iter().flat_map(|window| &window.slots).map(|slot| slot.position).max();
         let first = self.first_slot().position;
@@ -236,6 +238,7 @@ impl ServerSet {
     }
 
     /// Returns the named servers that are among these.
+    #[cfg(feature = "processes")]
     fn among(&self, servers: &SelectedNodes) -> Vec<NodeName> {
         let mut common = servers.clone().among(&Vec::from_iter(self.named.clone()));
         common.retain(|server| self.named.contains(server));
@@ -261,6 +264,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(feature = "processes")]
     fn a_restart_after_a_failed_sync_needs_a_crash() {
         use ServerAction::*;
         for (lines, lacks_reboot) in [("fhr", true), ("fkhr", true), ("fcrhr", true), ("fchrkr", false), ("kr", false)]
