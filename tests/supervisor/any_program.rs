@@ -586,18 +586,6 @@ exec c1 \"python3 tests/sockets/question.py s1\" within 9s
     assert_output!(String::from_utf8_lossy(&said.stdout));
 }
 
-/// An ordinary container refuses namespaces. The master loses the right to make them here.
-#[needs(setpriv, root, namespaces, ptrace)]
-#[test]
-fn in_virtual_time_a_run_goes_on_without_private_folders() {
-    const WITHOUT_RIGHT: [&str; 3] = ["--bounding-set", "-sys_admin", "--"];
-    let master = env!("CARGO_BIN_EXE_master");
-    let script = "run \"sleep 60\" network=ip\ncluster servers=2\nexec s2 \"echo here\"\nkill s1\nrestart s1\n";
-    let mut command = Command::new("setpriv");
-    command.args(WITHOUT_RIGHT).args([master, "--time", "virtual"]).env_remove("CI");
-    assert_output!(golden(&Run::begin(&mut command, script).end()));
-}
-
 /// Servers that work under a user of their own still find the others by their names.
 #[needs(setpriv, getent, root, namespaces, ptrace)]
 #[test]

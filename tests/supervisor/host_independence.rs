@@ -134,14 +134,3 @@ fn the_options_are_refused_where_they_cannot_work() {
     });
     assert_output!(outputs.join("\n"));
 }
-
-#[needs(namespaces, ptrace, root, setpriv)]
-#[test]
-fn the_options_are_refused_without_namespaces() {
-    let directory = tempdir().unwrap();
-    let outputs = ["user=db", "folder={project}"].map(|option| {
-        let mut master = master_after("exec setpriv --bounding-set -sys_admin", directory.path());
-        golden(&Run::begin(&mut master, probe(option)).end())
-    });
-    assert_output!(outputs.join("\n"));
-}

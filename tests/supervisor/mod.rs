@@ -25,6 +25,8 @@ mod disks;
 #[cfg(target_arch = "x86_64")]
 mod host_independence;
 #[cfg(target_arch = "x86_64")]
+mod hosts;
+#[cfg(target_arch = "x86_64")]
 mod localhost;
 #[cfg(target_arch = "x86_64")]
 mod machine;

@@ -4,6 +4,7 @@ pub mod binary;
 pub mod consensus;
 pub mod files;
 pub mod generated;
+pub mod hosts;
 pub mod in_memory;
 pub mod manual;
 pub mod messages;

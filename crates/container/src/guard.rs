@@ -25,7 +25,7 @@ use nix::sys::personality::{self, Persona};
 use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_thp_disable};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::sys::wait::{Id, WaitStatus, waitid};
-use nix::unistd::{Pid, dup2_stdin, dup2_stdout, setpgid};
+use nix::unistd::{Pid, dup2_stdin, dup2_stdout, gettid, setpgid};
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -35,6 +35,8 @@ use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::command::program_command;
+use crate::config::RawPath;
+use crate::ipc_keys::remove_listed_objects;
 use crate::namespaces::{NodeNamespaces, enter_private_folders, start_with_device};
 use crate::process_tree::{PEEK, end_children, exit_status, follow, follow_parent, reap_all_but};
 
@@ -57,6 +59,16 @@ pub struct GuardConfig {
     pub guarded: Guarded,
     /// The namespaces that it creates for that.
     pub namespaces: Option<NodeNamespaces>,
+    /// The list of the IPC objects that it removes at the end, if the supervisor emulates the namespaces.
+    pub ipc_keys: Option<RawPath>,
+}
+
+impl GuardConfig {
+    /// Returns the configuration of a guard without namespaces, which the calling thread starts.
+    #[must_use]
+    pub fn new(guarded: Guarded) -> Self {
+        Self { master_thread: gettid().as_raw(), guarded, namespaces: None, ipc_keys: None }
+    }
 }
 
 /// What a guard starts.
@@ -88,9 +100,11 @@ pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<
     if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
         && !enter_private_folders(namespaces)?
     {
-        // The master has the reason, and starts another guard. The log of the node is no place for it.
+        // The master has the reason. The log of the node is no place for it.
         return Ok(ExitCode::FAILURE);
     }
+    // The directory of the list may be removed before this process ends.
+    let ipc_keys = config.ipc_keys.as_ref().map(File::open).transpose()?;
     set_child_subreaper(true)?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
@@ -107,6 +121,9 @@ pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<
     let _ = killpg(group, Signal::SIGKILL);
     let status = exit_status(group);
     end_children(&BTreeSet::new());
+    if let Some(list) = ipc_keys {
+        remove_listed_objects(list);
+    }
     match watched {
         WatchEnd::Program => Ok(status?.map_or(ExitCode::FAILURE, end_like)),
         // The program was killed, and the master is told so: it takes the end of the guard for that of the program.
@@ -155,13 +172,17 @@ fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -
         Guarded::Helper => {}
         Guarded::Build => dup2_stdin(null)?,
     }
-    // Some languages order sets by the addresses of their elements. With fixed addresses their programs behave
-    // alike in every run. If the kernel refuses that, their runs may differ.
-    let _ = personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
+    // If the kernel refuses this, the master warns.
+    let _ = disable_address_randomization();
     // The allocator of the master refuses huge pages for its process, and programs inherit that.
     let _ = set_thp_disable(false);
     let error = program_command(words)?.exec();
     Err(not_started(&words[0], &error))
+}
+
+/// Makes programs behave alike in every run even if they order sets by the addresses of their elements.
+pub(super) fn disable_address_randomization() -> nix::Result<()> {
+    personality::set(personality::get()? | Persona::ADDR_NO_RANDOMIZE).map(drop)
 }
 
 /// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard

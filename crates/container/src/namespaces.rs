@@ -57,7 +57,7 @@ const PREFIX_LENGTH_V6: u8 = 64;
 /// The largest packet, in bytes, as on most networks.
 const MTU: u16 = 1_500;
 /// The namespaces of a node that do not need a network of its own: for mounts, the host name, and System V memory.
-const WITHOUT_NETWORK: CloneFlags =
+pub(super) const WITHOUT_NETWORK: CloneFlags =
     CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
 /// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
 pub const REFUSED: u8 = 0;
@@ -91,7 +91,7 @@ pub struct DeviceConfig {
 
 impl NodeNamespaces {
     /// Sets the host name, directories and user in the new namespaces of this process. Returns the private directories.
-    fn set_up(&self, kept_tmp: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
+    pub(super) fn set_up(&self, kept_tmp: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
         sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))?;
         let user = self.user.as_deref().map(|name| NodeUser { name });
         let directories = mount_private_folders(kept_tmp, &self.shared, self.nodes.as_ref(), user)
@@ -164,7 +164,7 @@ fn make_namespaces(node: &NodeNamespaces, config: &DeviceConfig, kept: Option<Ow
     Ok(directories)
 }
 
-fn create_device(address: Ipv4Addr) -> io::Result<SyncDevice> {
+pub(super) fn create_device(address: Ipv4Addr) -> io::Result<SyncDevice> {
     start_loopback().map_err(while_trying("bring up the loopback device"))?;
     let device = DeviceBuilder::new()
         .name(DEVICE)
@@ -353,10 +353,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let mut guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     guard.write_all(&[0])?;
     guard.read_exact(&mut [0])?;
-    // The `/proc` of the host shows the processes of another namespace.
-    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
-    if let Err(error) = mount("proc", "/proc", "proc", flags, None) {
-        let error = while_trying("mount /proc")(error);
+    if let Err(error) = mount_proc() {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
@@ -389,6 +386,12 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         report_orphan_crash(&mut master)?;
     }
     reap_orphans()
+}
+
+/// Covers the host's `/proc`, which shows the processes of another namespace.
+pub(super) fn mount_proc() -> io::Result<()> {
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    mount("proc", "/proc", "proc", flags, None).map_err(while_trying("mount /proc"))
 }
 
 /// Reaps the processes that the program has left, and reports the first that crashes. A wrapper such as `sh -c` dies of

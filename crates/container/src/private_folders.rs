@@ -23,7 +23,7 @@ use crate::config::RawPath;
 use crate::node_user::{HOME_FOLDER, NodeUser};
 
 /// Where a node finds the directories of the host that the private ones cover.
-const MACHINE: &str = "/run/splitbrain";
+pub(super) const MACHINE: &str = "/run/splitbrain";
 
 /// Where a node in virtual time finds the directory of all nodes. The path is the same in each run, since programs
 /// write that of their data into logs and messages.
@@ -33,7 +33,7 @@ pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 pub const PROJECT_FOLDER: &str = "/run/splitbrain/project";
 
 /// Where the files of the home are in the private `/tmp`, with which they outlive the program.
-const HOME_IN_TMP: &str = ".splitbrain-home";
+pub(super) const HOME_IN_TMP: &str = ".splitbrain-home";
 
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
@@ -52,7 +52,10 @@ pub(super) fn mount_private_folders(
     let project = if nodes.is_some() { copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok() } else { None };
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);
-    mount_run_folder(user)?;
+    let run = fs::canonicalize("/run")?;
+    let skeleton = RunSkeleton::read(&run);
+    mount_in_memory(&run, c"mode=755")?;
+    skeleton.create_in(&run, user.is_none())?;
     let is_first_start = kept.is_none();
     match kept {
         Some(kept) => attach(&kept, &temporary.path)?,
@@ -68,10 +71,8 @@ pub(super) fn mount_private_folders(
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     // A link that the program has removed since its first start stays removed.
-    temporary.uncover(shared, |entry| is_first_start && !is_state_of_programs(entry))?;
-    // In `/dev/shm` files are shared memory, and stay private. Directories are data that a user keeps in memory for
-    // speed.
-    memory.uncover(shared, |entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))?;
+    temporary.uncover(shared, |entry| is_first_start && is_linked_in_tmp(entry))?;
+    memory.uncover(shared, is_linked_in_memory)?;
     if let Some(nodes) = nodes {
         fs::create_dir_all(FOLDER_OF_NODES)?;
         attach(&nodes, Path::new(FOLDER_OF_NODES))?;
@@ -84,6 +85,17 @@ pub(super) fn mount_private_folders(
     // relative paths lead to what is mounted now. A directory that cannot be entered was no working directory before.
     let _ = here.and_then(env::set_current_dir);
     Ok(directories)
+}
+
+/// Returns whether a node gets a link to this entry of the host's `/dev/shm`. Files are shared memory, and stay private.
+/// Directories are data that a user keeps in memory for speed.
+pub(super) fn is_linked_in_memory(entry: &DirEntry) -> bool {
+    entry.file_type().is_ok_and(|kind| kind.is_dir())
+}
+
+/// Returns whether a node gets a link to this entry of the host's `/tmp`.
+pub(super) fn is_linked_in_tmp(entry: &DirEntry) -> bool {
+    !is_state_of_programs(entry)
 }
 
 /// Whether programs that run on one machine find each other by this entry of `/tmp`.
@@ -112,7 +124,7 @@ pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
 }
 
 /// Returns where a node finds the directory of the host that its private `folder` covers.
-fn host_directory_of(folder: &Path) -> PathBuf {
+pub(super) fn host_directory_of(folder: &Path) -> PathBuf {
     Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
 }
 
@@ -133,15 +145,11 @@ impl CoveredFolder {
 
     /// Mounts the entries with shared directories at their own places, and links the others that `is_linked` chooses.
     fn uncover(&self, shared: &[RawPath], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
-        let below: Vec<_> = shared.iter().filter_map(|folder| folder.strip_prefix(&self.path).ok()).collect();
-        if below.contains(&Path::new("")) {
-            // All of the directory is shared.
-            return attach(&self.machine, &self.path);
-        }
+        let Some(names) = shared_entries(&self.path, shared) else { return attach(&self.machine, &self.path) };
         let machine = host_directory_of(&self.path);
         fs::create_dir_all(&machine)?;
         attach(&self.machine, &machine)?;
-        for name in below.iter().filter_map(|folder| folder.iter().next()) {
+        for name in names {
             let place = self.path.join(name);
             // Another program of this server may have had a link there.
             if place.is_symlink() {
@@ -150,50 +158,73 @@ impl CoveredFolder {
             fs::create_dir_all(&place)?;
             attach(&copy_mount(&machine.join(name), OpenTreeFlags::AT_RECURSIVE)?, &place)?;
         }
-        for entry in fs::read_dir(&machine)?.flatten().filter(is_linked) {
-            let place = self.path.join(entry.file_name());
-            if !place.exists() {
-                symlink(entry.path(), place)?;
-            }
-        }
-        Ok(())
+        link_host_entries(&self.path, &machine, &self.path, is_linked)
     }
 }
 
-/// Mounts an empty `/run`, with the directories and links that the host has there.
-fn mount_run_folder(user: Option<NodeUser<'_>>) -> io::Result<()> {
-    let run = fs::canonicalize("/run")?;
-    let device = fs::metadata(&run)?.dev();
-    let mut found = Vec::new();
-    let mut unread = vec![run.clone()];
-    while let Some(folder) = unread.pop() {
-        // What this user may not read stays hidden.
-        for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
-            let Ok(metadata) = path.symlink_metadata() else { continue };
-            if metadata.is_dir() && metadata.dev() == device {
-                // Below another mount may be whole file systems, such as those of containers.
-                unread.push(path.clone());
-            }
-            found.push((fs::read_link(&path).ok(), metadata, path));
+/// Returns the entries of a directory that contain shared directories, or `None` if all of it is shared.
+pub(super) fn shared_entries<'a>(directory: &Path, shared: &'a [RawPath]) -> Option<Vec<&'a OsStr>> {
+    shared.iter().filter_map(|path| path.strip_prefix(directory).ok()).map(|below| below.iter().next()).collect()
+}
+
+/// Fills the directory `private` with links to the entries of the directory `host`. A node sees `private` at `point`.
+pub(super) fn link_host_entries(
+    point: &Path,
+    host: &Path,
+    private: &Path,
+    is_linked: impl Fn(&DirEntry) -> bool,
+) -> io::Result<()> {
+    let machine = host_directory_of(point);
+    for entry in fs::read_dir(host).into_iter().flatten().flatten().filter(is_linked) {
+        let link = private.join(entry.file_name());
+        if !link.exists() {
+            symlink(machine.join(entry.file_name()), link)?;
         }
-    }
-    mount_in_memory(&run, c"mode=755")?;
-    for (target, metadata, path) in &found {
-        match target {
-            Some(target) => symlink(target, path)?,
-            None if metadata.is_dir() => DirBuilder::new().mode(0o700).create(path)?,
-            None => {}
-        }
-    }
-    // Permissions are set last, because nothing can be created in a directory that is read-only.
-    for (_, metadata, path) in found.iter().filter(|(_, metadata, _)| metadata.is_dir()) {
-        // An ordinary user cannot give directories away, and owns all of them. So does the only user of a node.
-        if user.is_none() {
-            let _ = chown(path, Some(metadata.uid()), Some(metadata.gid()));
-        }
-        fs::set_permissions(path, Permissions::from_mode(metadata.mode()))?;
     }
     Ok(())
+}
+
+/// The directories and links in the host's `/run`: each with its relative path, its status, and the target of a link.
+pub(super) struct RunSkeleton(Vec<(PathBuf, Metadata, Option<PathBuf>)>);
+
+impl RunSkeleton {
+    pub fn read(run: &Path) -> Self {
+        let device = fs::metadata(run).map(|run| run.dev()).ok();
+        let mut found = Vec::new();
+        let mut unread = vec![PathBuf::new()];
+        while let Some(directory) = unread.pop() {
+            // What this user may not read stays hidden.
+            for entry in fs::read_dir(run.join(&directory)).into_iter().flatten().flatten() {
+                let Ok(metadata) = entry.metadata() else { continue };
+                let path = directory.join(entry.file_name());
+                if metadata.is_dir() && Some(metadata.dev()) == device {
+                    // Below another mount may be whole file systems, such as those of containers.
+                    unread.push(path.clone());
+                }
+                found.push((path, metadata, fs::read_link(entry.path()).ok()));
+            }
+        }
+        Self(found)
+    }
+
+    pub fn create_in(&self, run: &Path, keeps_owners: bool) -> io::Result<()> {
+        for (path, metadata, target) in &self.0 {
+            match target {
+                Some(target) => symlink(target, run.join(path))?,
+                None if metadata.is_dir() => DirBuilder::new().mode(0o700).create(run.join(path))?,
+                None => {}
+            }
+        }
+        // Permissions are set last, because nothing can be created in a directory that is read-only.
+        for (path, metadata, _) in self.0.iter().filter(|(_, metadata, _)| metadata.is_dir()) {
+            if keeps_owners {
+                // An ordinary user cannot give directories away, and owns all of them.
+                let _ = chown(run.join(path), Some(metadata.uid()), Some(metadata.gid()));
+            }
+            fs::set_permissions(run.join(path), Permissions::from_mode(metadata.mode()))?;
+        }
+        Ok(())
+    }
 }
 
 fn mount_in_memory(folder: &Path, options: &CStr) -> io::Result<()> {

@@ -11,6 +11,7 @@ use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::program_disk::DiskSetup;
 
 use crate::config::RawPath;
+use crate::emulated_mounts::EmulatedMounts;
 
 /// The configuration of a supervisor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -35,6 +36,8 @@ pub struct SupervisorConfig {
     pub network: Option<NetworkConfig>,
     /// Its disk, if the script can crash it or give the disk a fault.
     pub disk: Option<DiskConfig>,
+    /// Its private directories, if the host refuses to mount them.
+    pub emulated_mounts: Option<EmulatedMounts>,
 }
 
 /// The network settings of a node.

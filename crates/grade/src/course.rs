@@ -13,6 +13,7 @@ use splitbrain_core::base::{SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::children::{ChildProcesses, ShutdownStage, end_in_words};
 use splitbrain_host::diagnostic_log;
+use splitbrain_host::features::HostFeature;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Removal;
@@ -355,6 +356,16 @@ impl JobStarter {
         let builder = course.build.as_ref().and_then(|build| build.split_whitespace().next()).filter(is_name);
         let programs = course.scripts.iter().flat_map(|script| &script.programs).map(String::as_str);
         let programs: BTreeSet<_> = programs.chain(builder).collect();
+        let executes_own_files =
+            course.build.is_some() || programs.iter().any(|it| it.contains('/') && !it.starts_with('/'));
+        if executes_own_files
+            && !self.rules.is_on
+            && let Some(why) = HostFeature::ExecutableTmp.explanation(Path::new("/proc/self/exe"))
+        {
+            return Err(
+                SystemError { attempt: "run submissions".to_owned(), source: std::io::Error::other(why) }.into()
+            );
+        }
         // Any other program is a file of the submission.
         for program in programs.into_iter().filter(|program| program.starts_with('/') || !program.contains('/')) {
             if !succeeds(format!("command -v {}", shell_word(program)))? {
@@ -374,13 +385,17 @@ fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
             source,
         };
     }
-    let advice = if is_refusal { format!("\n  {WITHOUT_BOXES}") } else { String::new() };
+    let advice = if is_refusal {
+        format!("\n  {NEEDS_NAMESPACES}; {}. {WITHOUT_BOXES}", HostFeature::Sandbox.remedy())
+    } else {
+        String::new()
+    };
     let attempt = if is_refusal { "create a sandbox for submissions" } else { "run a test command" };
     SystemError { attempt: attempt.to_owned(), source: std::io::Error::other(reason + &advice) }
 }
 
-const WITHOUT_BOXES: &str = "The sandbox needs user, mount, pid and network namespaces; in a container, use \
-    --privileged. With --box off, submissions run without a sandbox and have all of your permissions.";
+const NEEDS_NAMESPACES: &str = "The sandbox needs user, mount, pid and network namespaces";
+const WITHOUT_BOXES: &str = "With --box off, submissions run without a sandbox and have all of your permissions.";
 
 /// Explains that no sandbox has a program.
 fn missing_program(program: &str) -> String {

@@ -187,7 +187,7 @@ fn build(boxes: &Boxes, command: &str, built: &Path, saved_log: &Path) -> io::Re
     shell.args(["guard", "--"]).process_group(0);
     shell.args(sandbox_command(&sandbox)?).args(["sh", "-c", command]);
     let mut guard = shell.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()?;
-    let config = GuardConfig { master_thread: job.cast_signed(), guarded: Guarded::Build, namespaces: None };
+    let config = GuardConfig::new(Guarded::Build);
     send_configs(&mut guard, &encode_config(&config));
     let (end, log) = (guard.wait()?, beginning_of(&folder.join("log")));
     if !end.success()

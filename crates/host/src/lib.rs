@@ -1,10 +1,12 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
 //! file modes, temporary directories, atomic file replacement, the diagnostic log, and the threads and processes that
-//! run scripts in parallel. The processes of nodes are in splitbrain-container and splitbrain-process.
+//! run scripts in parallel. `features.rs` knows what the host allows.
+//! The processes of nodes are in splitbrain-container and splitbrain-process.
 
 pub mod capture;
 pub mod children;
 pub mod diagnostic_log;
+pub mod features;
 pub mod fixed_modes;
 pub mod open_files;
 pub mod original_file;

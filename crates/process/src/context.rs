@@ -1,18 +1,19 @@
 //! What all nodes of a run are started with, and what the next run inherits.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use splitbrain_host::features::HostFeature;
 use splitbrain_sim::cluster::{Interruption, Runtime};
 
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::shims::ShimFiles;
 
-/// The settings of successive runs. Clones share what these learn about programs and the host.
+/// The settings of successive runs. Clones share what these learn about programs.
 #[derive(Clone, Default)]
 pub(super) struct LaunchContext {
     /// The program `master`.
@@ -28,12 +29,20 @@ pub(super) struct LaunchContext {
     pub file_times: Rc<FileTimesJournal>,
     /// The runtime of each program that has started, by its command line in the script.
     pub runtimes: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
-    /// The warnings about features that this host lacks. Later runs reuse a fallback without probing again.
+    /// The warnings about features that this host lacks.
     pub fallbacks: Rc<RefCell<BTreeSet<String>>>,
-    /// Why programs with a network cannot run in virtual time here, once that was probed: `None` if they can.
-    pub supervisor_refusal: Rc<OnceCell<Option<String>>>,
     /// The processes that earlier runs have left for the next one, if runs follow each other.
     pub idle: Option<Rc<IdleNodes>>,
+}
+
+impl LaunchContext {
+    pub fn lacks(&self, feature: HostFeature) -> bool {
+        feature.refusal(&self.executable).is_some()
+    }
+
+    pub fn warn_if_lacking(&self, feature: HostFeature) {
+        self.fallbacks.borrow_mut().extend(feature.explanation(&self.executable));
+    }
 }
 
 /// How time passes in a run.

@@ -10,17 +10,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::rc::{Rc, Weak};
 
-use nix::unistd::{Pid, gettid};
+use nix::unistd::Pid;
 use splitbrain_container::{
-    DiskConfig, FOLDER_OF_NODES, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
-    SMALL_ALLOCATOR, SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors,
-    send_configs, send_descriptors,
+    DiskConfig, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
+    SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
+    send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_host::features::HostFeature;
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram, fill_in};
@@ -31,6 +31,7 @@ use crate::idle::IdleSlot;
 use crate::moved_files::NodeDirectories;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
+use crate::private_folders::PrivateFolders;
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
@@ -52,50 +53,6 @@ pub(super) struct Launcher {
     /// The simulated disk that a supervisor gives the program, and the file for its undo log.
     pub disk: Option<(DiskSetup, PathBuf)>,
     pub confinement: Option<Rc<dyn Confinement>>,
-}
-
-/// What a node with private directories finds in them.
-pub(super) struct PrivateFolders<'a> {
-    pub mounts: NodeNamespaces,
-    /// The `/tmp` of the node's last start.
-    pub kept_tmp: Option<&'a OwnedFd>,
-    /// The option of `run` that cannot work without private directories.
-    pub needed_by: Option<&'static str>,
-}
-
-impl PrivateFolders<'_> {
-    fn nodes(&self) -> &Path {
-        self.mounts.nodes.as_ref().expect("a supervised node mounts the directory of nodes")
-    }
-
-    /// Rewrites host paths in an argument to the node's mount point.
-    fn renamed(&self, word: &str) -> String {
-        word.replace(&*self.nodes().to_string_lossy(), FOLDER_OF_NODES)
-    }
-
-    /// Rewrites the host paths in a configuration. The patterns are exhaustive, so that new fields get noticed.
-    fn rename_in(&self, config: &mut SupervisorConfig) {
-        let mut paths = vec![&mut config.file_times];
-        paths.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
-        if let Some(network) = &mut config.network {
-            let NetworkConfig { address: _, hosts, output_directory, project_directory, working_directory, access } =
-                network;
-            paths.extend([hosts, output_directory].into_iter().chain(project_directory).chain(working_directory));
-            let commands = match access {
-                Some(Access::Adapter(commands)) => commands.values_mut().collect(),
-                Some(Access::Commands(ClientCommands { read, write })) => vec![read, write],
-                Some(Access::Gateway(..)) | None => Vec::new(),
-            };
-            for word in commands.into_iter().flatten() {
-                *word = self.renamed(word);
-            }
-        }
-        for path in paths {
-            if let Ok(inside) = path.strip_prefix(self.nodes()) {
-                *path = Path::new(FOLDER_OF_NODES).join(inside).into();
-            }
-        }
-    }
 }
 
 /// Keeps programs that nobody trusts away from the machine and from each other.
@@ -142,7 +99,7 @@ impl Launcher {
     pub fn note(&self, runtime: Runtime) {
         if runtime == Runtime::Shim && self.context.time_mode != TimeMode::Shims {
             let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
-                           time, without disk faults and assertions; see `master help manual virtual-time`";
+                           time, without disk faults and assertions; see `master doctor`";
             self.context.fallbacks.borrow_mut().insert(message.to_owned());
         }
         if let Some(command) = self.user_program() {
@@ -164,72 +121,52 @@ impl Launcher {
 
     /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands.
     /// Returns the node's private directories.
-    /// Without `folders`, or if the kernel refuses them, the node has the directories of this machine.
     ///
     /// # Errors
-    /// See [`Launcher::start`]. The kernel may also refuse directories that an option needs.
+    /// See [`Launcher::start`]. The kernel may also refuse the directories.
     pub fn start_with_network(
         &self,
         network: NetworkConfig,
         variables: &[(String, String)],
         words: &[String],
-        folders: Option<PrivateFolders<'_>>,
-    ) -> Result<(NodePipes, Option<[OwnedFd; 3]>), SystemError> {
+        folders: &PrivateFolders<'_>,
+    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
         log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
-        let mut guarded = self.confining_command()?;
-        guarded.extend(SUPERVISOR_COMMAND.map(OsString::from));
-        guarded.extend(words.iter().map(OsString::from));
-        let config = self.supervisor_config(Some(network));
-        if let Some(folders) = folders {
-            let mut command = self.guard_command()?;
-            diagnostic_log::pass_to(&mut command);
-            if let Some(name) = &folders.mounts.user {
-                command.envs(NodeUser { name }.variables());
-                for variable in PLACES_OF_USER {
-                    command.env_remove(variable);
-                }
-            }
-            command.args(guarded.iter().map(|word| folders.renamed(&word.to_string_lossy())));
-            command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
-            if let Some((pipes, directories)) = self.spawn_with_directories(command, &folders, config.clone())? {
-                return Ok((pipes, Some(directories)));
+        let mut command = self.guard_command()?;
+        diagnostic_log::pass_to(&mut command);
+        if let Some(name) = &folders.mounts.user {
+            command.envs(NodeUser { name }.variables());
+            for variable in PLACES_OF_USER {
+                command.env_remove(variable);
             }
         }
-        let mut command = self.guard_command()?;
-        command.args(guarded).envs(variables.iter().cloned());
-        Ok((self.spawn_supervisor(command, &config)?, None))
+        command.args(self.confining_command()?.into_iter().map(|word| folders.for_helper(word)));
+        command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| folders.renamed(word)));
+        command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
+        let config = encode_config(&folders.applied_to(self.supervisor_config(Some(network))));
+        let Some(emulated) = &folders.emulated else { return self.spawn_with_mounts(command, folders, &config) };
+        let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.not_started());
+        let directories = [open(0)?, open(1)?, open(2)?];
+        let guard = GuardConfig { ipc_keys: Some(emulated.ipc_keys.clone()), ..GuardConfig::new(Guarded::Helper) };
+        Ok((self.spawn(command, NodeProcess::Guard, &(encode_config(&guard) + &config))?, directories))
     }
 
-    /// Starts a guard that enters private directories, and returns it with them.
-    /// Returns `None` if the kernel refuses them, and no option needs them.
-    fn spawn_with_directories(
+    /// Starts a guard that mounts private directories, and returns it with them.
+    fn spawn_with_mounts(
         &self,
         command: Command,
         folders: &PrivateFolders<'_>,
-        mut config: SupervisorConfig,
-    ) -> Result<Option<(NodePipes, [OwnedFd; 3])>, SystemError> {
+        config: &str,
+    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
         let log_length = self.log_length();
-        folders.rename_in(&mut config);
         let (mut child, socket) = spawn_with_socket(command, folders).map_err(self.not_started())?;
-        send_configs(&mut child, &encode_config(&config));
+        send_configs(&mut child, config);
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
         let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
-        if length == 0 {
-            return Err(self.not_started()(io::Error::other("it has exited")));
-        }
-        if files.is_empty() {
-            let reason = String::from_utf8_lossy(&reason[..length]);
-            log::warn!(target: PROCESSES, "{} gets no private directories: {reason}", self.name);
-            if let Some(option) = folders.needed_by {
-                return Err(unusable_option(option, &reason));
-            }
-            self.context.fallbacks.borrow_mut().insert(format!(
-                "{reason}, so all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine"
-            ));
-        }
-        Ok(files.try_into().ok().map(|directories| (pipes, directories)))
+        let reason = if length == 0 { "it has exited".into() } else { String::from_utf8_lossy(&reason[..length]) };
+        Ok((pipes, files.try_into().map_err(|_| self.not_started()(io::Error::other(reason)))?))
     }
 
     fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
@@ -241,11 +178,6 @@ impl Launcher {
 
     fn not_started(&self) -> impl FnOnce(io::Error) -> SystemError {
         SystemError::while_trying(|| format!("start the process of {}", self.name))
-    }
-
-    fn spawn_supervisor(&self, mut guard: Command, config: &SupervisorConfig) -> Result<NodePipes, SystemError> {
-        diagnostic_log::pass_to(&mut guard);
-        self.spawn(guard, NodeProcess::Guard, &(guard_config(Guarded::Helper, None) + &encode_config(config)))
     }
 
     fn spawn(
@@ -288,6 +220,7 @@ impl Launcher {
             file_times: RawPath::from(self.context.file_times.path()),
             options: spec.options_of(self.name),
             network,
+            emulated_mounts: None,
             disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
         }
     }
@@ -313,6 +246,9 @@ impl Launcher {
 
     /// Returns the command of a guard, without its program. The program inherits the guard's environment.
     fn guard_command(&self) -> Result<Command, SystemError> {
+        if self.context.time_mode != TimeMode::Wall {
+            self.context.warn_if_lacking(HostFeature::FixedAddresses);
+        }
         let mut command = self.command("guard")?;
         command.arg("--");
         Ok(command)
@@ -330,11 +266,14 @@ impl Launcher {
         let words = program.iter().map(|word| fill_in(word, self.name));
         if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
-            return self.spawn_supervisor(command, &self.supervisor_config(None));
+            diagnostic_log::pass_to(&mut command);
+            let configs =
+                encode_config(&GuardConfig::new(Guarded::Helper)) + &encode_config(&self.supervisor_config(None));
+            return self.spawn(command, NodeProcess::Guard, &configs);
         }
         command.args(words);
         let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
-        self.spawn(command, NodeProcess::Guard, &guard_config(guarded, None))
+        self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))
     }
 
     /// Returns the command of a built-in node.
@@ -378,15 +317,16 @@ impl Launcher {
     }
 }
 
-pub(super) fn guard_config(guarded: Guarded, namespaces: Option<NodeNamespaces>) -> String {
-    encode_config(&GuardConfig { master_thread: gettid().as_raw(), guarded, namespaces })
+/// Returns the encoded configuration of a guard that creates namespaces.
+pub(super) fn guard_config(namespaces: &NodeNamespaces) -> String {
+    encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), ..GuardConfig::new(Guarded::Helper) })
 }
 
 /// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
 /// pipe that replaces the socket. The command is dropped here, so that the socket ends with the guard.
 fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::Result<(Child, UnixStream)> {
     let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
-    (&socket).write_all(guard_config(Guarded::Helper, Some(folders.mounts.clone())).as_bytes())?;
+    (&socket).write_all(guard_config(&folders.mounts).as_bytes())?;
     let files: Vec<_> = folders.kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
     // Descriptors travel only with at least one byte.
     send_descriptors(&socket, &files, b"-")?;

@@ -12,7 +12,7 @@
 //!
 //! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `context.rs` remembers the
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
-//!   `hash()`.
+//!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
@@ -35,6 +35,7 @@ mod networked;
 mod node_line;
 mod node_process;
 mod pipes;
+mod private_folders;
 mod process;
 mod process_host;
 mod project_copy;

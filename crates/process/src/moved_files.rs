@@ -24,7 +24,7 @@ pub const SAVED_FILES: &str = "saved-files";
 /// The directories of a node that end with the run. Dropping this saves the files that were moved there.
 pub(super) struct NodeDirectories {
     node: NodeName,
-    /// The private directories, in the order of [`PRIVATE_DIRECTORIES`], unless the kernel refuses them.
+    /// The private directories, in the order of [`PRIVATE_DIRECTORIES`], if the node has a network.
     private: Option<[OwnedFd; 3]>,
     data: PathBuf,
     /// The state of `data` when the node first started.
@@ -57,9 +57,9 @@ impl NodeDirectories {
     }
 
     /// Takes the private directories of a node that has started. Only `/tmp` still has its earlier files.
-    pub fn replace(&mut self, private: Option<[OwnedFd; 3]>) {
+    pub fn replace(&mut self, private: [OwnedFd; 3]) {
         self.save_moved_files(self.private_directories().skip(1));
-        self.private = private;
+        self.private = Some(private);
     }
 
     /// Saves the moved files in `{data}`.

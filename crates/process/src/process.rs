@@ -10,7 +10,6 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -24,6 +23,7 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_host::features::{HostFeature, is_noexec};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -35,12 +35,13 @@ use splitbrain_sim::cluster::{
 use crate::context::{LaunchContext, TimeMode};
 use crate::cpus::{on_all_cpus, pin_to_current_cpu, pin_to_nth_cpu, unpin};
 use crate::file_times::FileTimesJournal;
-use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, open_log, unusable_option};
+use crate::launcher::{Confinement, Launcher, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
 use crate::moved_files::NodeDirectories;
 use crate::networked::{HostsFile, NetworkedHost, StartedNode};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
+use crate::private_folders::{EmulatedFolders, PrivateFolders};
 use crate::process_host::ProcessHost;
 use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
@@ -74,8 +75,8 @@ pub struct Processes {
     user_files: Rc<RefCell<UserFiles>>,
     /// Whether nodes find the directory of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
-    /// Whether the kernel has refused to give a node in virtual time private directories.
-    lacks_private_directories: bool,
+    /// This follows `directories`, which save files from it when they are dropped.
+    emulated_folders: EmulatedFolders,
     hosts: HostsFile,
     confinement: Option<Rc<dyn Confinement>>,
 }
@@ -410,7 +411,7 @@ impl Processes {
         };
         let log_start = started.log_start;
         let (child, network, directories) = started.await_network(name)?;
-        self.keep_directories(name, Some(directories));
+        self.keep_directories(name, directories);
         let log = self.directory_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.context.interruption.clone());
         let pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
@@ -442,32 +443,19 @@ impl Processes {
             let has_outside = mode == TimeMode::Auto;
             return in_real_time(if has_outside { "`outside` selects real time" } else { "this run uses real time" });
         }
-        let executable = &self.context.executable;
-        let refusal = self.context.supervisor_refusal.get_or_init(|| {
-            let test = node_command(executable, std::process::id()).arg("test-supervisor").output();
-            let said = |output: Output| String::from_utf8_lossy(&output.stderr).trim().to_owned();
-            match test {
-                Ok(output) if output.status.success() => None,
-                Ok(output) => Some(said(output)),
-                Err(error) => Some(error.to_string()),
-            }
-        });
-        match refusal {
-            Some(reason) if mode == TimeMode::Virtual => {
-                let attempt = "run a TCP or UDP program in virtual time".to_owned();
-                Err(SystemError { attempt, source: io::Error::other(reason.clone()) })
-            }
-            Some(reason) => {
-                in_real_time(&format!("this host does not support that: {reason}"))?;
-                log::warn!(target: PROCESSES, "programs with sockets fall back to real time: {reason}");
-                self.context.fallbacks.borrow_mut().insert(format!(
-                    "programs with sockets run in real time on this host ({reason}), so the run may not repeat and \
-                     assertions are off; allow ptrace, or choose real time with `--time wall`"
-                ));
-                Ok(false)
-            }
-            None => Ok(true),
+        let Some(reason) = HostFeature::Ptrace.refusal(&self.context.executable) else { return Ok(true) };
+        let remedy = HostFeature::Ptrace.remedy();
+        if mode == TimeMode::Virtual || self.context.lacks(HostFeature::NetworkDevices) {
+            let attempt = "run a TCP or UDP program in virtual time".to_owned();
+            return Err(SystemError { attempt, source: io::Error::other(format!("{reason}; {remedy}")) });
         }
+        in_real_time(&format!("{reason}; {remedy}"))?;
+        log::warn!(target: PROCESSES, "programs with sockets fall back to real time: {reason}");
+        self.context.fallbacks.borrow_mut().insert(format!(
+            "programs with sockets run in real time on this host ({reason}), so the run may not repeat and assertions \
+             are off; {remedy}, or choose real time with `--time wall`"
+        ));
+        Ok(false)
     }
 
     /// Starts a server, or a client in which commands can run, under a supervisor.
@@ -486,7 +474,6 @@ impl Processes {
         let _ = remove_tree(&commands);
         create_directory(&commands)?;
         let commands = absolute(&commands);
-        // Whether the directory can be renamed is not known before the start.
         let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
@@ -532,27 +519,54 @@ impl Processes {
         }
         let log_start = launcher.log_length();
         let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
-        let private = PrivateFolders {
-            mounts: NodeNamespaces {
-                name: name.to_string(),
-                shared: self.shared_directories(directory.as_deref()),
-                nodes: Some(absolute(&self.nodes).into()),
-                device: None,
-                user: program.options.user.clone(),
-            },
-            kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp),
-            needed_by: program.option_requiring(OptionRequirement::PrivateDirectories),
-        };
-        let private = if self.lacks_private_directories && private.needed_by.is_none() { None } else { Some(private) };
-        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, private)?;
-        self.lacks_private_directories = directories.is_none();
-        self.renames_nodes |= directories.is_some();
+        let private = self.private_folders(name, program, directory.as_deref())?;
+        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        self.renames_nodes = true;
         self.keep_directories(name, directories);
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
         let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
         host.mailbox.readiness = Some(ReadinessProbe::new(signs, ports, &launcher.log, log_start));
         host.mailbox.output_directory = commands;
         Ok(Box::new(host))
+    }
+
+    /// Prepares the private directories of a supervised node. `directory` is where its program begins.
+    fn private_folders(
+        &mut self,
+        name: NodeName,
+        program: &NodeSpec,
+        directory: Option<&str>,
+    ) -> Result<PrivateFolders<'_>, SystemError> {
+        let mounts = NodeNamespaces {
+            name: name.to_string(),
+            shared: self.shared_directories(directory),
+            nodes: Some(absolute(&self.nodes).into()),
+            device: None,
+            user: program.options.user.clone(),
+        };
+        let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
+        let mut emulated = None;
+        if self.context.lacks(needed) {
+            let created = self.emulated_folders.create(name, &absolute(&self.directory_of(name)), &mounts);
+            emulated =
+                Some(created.map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?);
+        }
+        Ok(PrivateFolders { mounts, emulated, kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp) })
+    }
+
+    /// Refuses a program that is a file of a node's copy, where that cannot be executed. Warns about any other program.
+    fn check_copy_is_executable(&self, copy: &Path, words: &[String]) -> Result<(), SystemError> {
+        if !is_noexec(copy) {
+            return Ok(());
+        }
+        let feature = HostFeature::ExecutableTmp;
+        let why =
+            format!("the run directory is mounted with `noexec`, so {}; {}", feature.consequence(), feature.remedy());
+        if let Some(program) = words.first().filter(|it| it.contains('/') && is_noexec(&copy.join(it))) {
+            return Err(SystemError { attempt: format!("execute `{program}`"), source: io::Error::other(why) });
+        }
+        self.context.fallbacks.borrow_mut().insert(why);
+        Ok(())
     }
 
     /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
@@ -569,13 +583,14 @@ impl Processes {
                     None => copy_working_directory(&data, &self.nodes),
                 };
                 copied.map_err(SystemError::while_trying(attempt))?;
+                self.check_copy_is_executable(&data, program.words_of(name.kind))?;
                 Ok(Some(data.into()))
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
     }
 
-    fn keep_directories(&mut self, node: NodeName, private: Option<[OwnedFd; 3]>) {
+    fn keep_directories(&mut self, node: NodeName, private: [OwnedFd; 3]) {
         let data = self.data_of(node);
         let new = || NodeDirectories::new(node, data, &self.nodes, &self.user_files);
         self.directories.entry(node).or_insert_with(new).replace(private);

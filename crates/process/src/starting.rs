@@ -21,6 +21,7 @@ use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
 use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
+use splitbrain_host::features::HostFeature;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
 
@@ -47,7 +48,7 @@ fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
     if is_of_maelstrom {
         runtimes.retain(|runtime| *runtime != Lockstep);
     }
-    if !cfg!(target_arch = "x86_64") {
+    if runtimes.contains(&Supervised) && launcher.context.lacks(HostFeature::Ptrace) {
         runtimes.retain(|runtime| *runtime != Supervised);
     }
     if launcher.supervisor_option().is_some() {
@@ -151,6 +152,10 @@ impl Host for FirstStart {
             let _ = self.launcher.forget_files();
             // The last one tells of the node if no way works.
             self.successor = Some(Box::new(host));
+        }
+        let is_crash = matches!(first, Some((ProtocolError::Died { .. }, _)));
+        if !is_crash && let Some(why) = HostFeature::Ptrace.explanation(&self.launcher.context.executable) {
+            return Err(ProtocolError::NoSupervisor(why));
         }
         Err(first.map_or(ProtocolError::NoVirtualTime, |(error, _)| error))
     }

@@ -15,12 +15,17 @@ pub type Handled = Result<SyscallAction, Errno>;
 /// Runs at the exit of a syscall that the kernel has executed, with the kernel's result.
 pub type OnExit = Box<dyn FnOnce(&mut Supervisor, i64) -> Handled>;
 
+/// Like [`OnExit`], but it decides nothing.
+pub type AfterSyscall = Box<dyn FnOnce(&mut Supervisor, i64)>;
+
 /// What becomes of a syscall. It is decided at the entry, and after [`SyscallAction::Execute`] again at the exit.
 pub enum SyscallAction {
     /// The kernel executes it unchanged. At the exit: the program gets the kernel's result.
     PassThrough,
     /// The kernel executes it with these registers. The program's own are restored at the exit.
     Execute(Registers, OnExit),
+    /// The kernel executes it with these registers, but the thread is scheduled as after `PassThrough`.
+    PassAs(Registers, AfterSyscall),
     /// The program gets this result.
     Return(i64),
     /// The thread blocks. At the deadline the syscall times out as it would in the kernel.
@@ -48,6 +53,8 @@ pub enum Resume {
     IntoHandler(Signal),
     /// Run to the exit of the syscall that the program has made with these registers.
     ToSyscallExit(Registers, OnExit),
+    /// Likewise, but that stop does not count, and cannot end the turn.
+    ToUncountedExit(Registers, AfterSyscall),
 }
 
 /// Lets the kernel execute `rewritten`, and then decides by its result.

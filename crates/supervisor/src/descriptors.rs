@@ -33,8 +33,8 @@ pub struct Descriptor {
     pub fd: Fd,
     pub kind: FileKind,
     pub inode: HostInode,
-    /// The supervisor's duplicate of a file that can block. `None` for other files, and if the kernel
-    /// denies `pidfd_getfd`, as it does in Docker by default.
+    /// The supervisor's duplicate of a file that can block. `None` for other files, and if the process
+    /// is undumpable.
     pub dup: Option<Rc<OwnedFd>>,
     /// Its entry in the supervisor's epoll instance, once a thread has waited for it.
     pub registration: Cell<Option<Registration>>,
@@ -128,9 +128,9 @@ impl Descriptor {
     }
 }
 
-/// Returns the path by which the supervisor reaches the file of a tracee's fd.
+/// Returns the path by which the supervisor reaches the file of a tracee's fd, or its working directory.
 pub fn fd_link(tid: Tid, fd: Fd) -> String {
-    format!("/proc/{tid}/fd/{fd}")
+    if fd == Fd::CWD { format!("/proc/{tid}/cwd") } else { format!("/proc/{tid}/fd/{fd}") }
 }
 
 /// Returns the open fds of a thread, in ascending order.

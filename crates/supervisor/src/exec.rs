@@ -82,6 +82,12 @@ impl Supervisor {
                     // Without a vDSO the program reads the clock with syscalls.
                     memory.poke(address, &AuxvEntry { a_type: libc::AT_IGNORE, ..entry });
                 }
+                libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => {
+                    if let Some(id) = self.emulated_id() {
+                        memory.poke(address, &AuxvEntry { a_val: id.into(), ..entry });
+                    }
+                }
+                libc::AT_EXECFN => self.restore_executed_path(tid.as_pid(), memory, entry.a_val),
                 _ => {}
             }
             if entry.a_type == libc::AT_SYSINFO_EHDR {

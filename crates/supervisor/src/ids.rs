@@ -79,7 +79,6 @@ impl From<VirtualPid> for i64 {
 pub struct Fd(pub i32);
 
 impl Fd {
-    pub const STDIN: Self = Self(0);
     pub const CWD: Self = Self(nix::libc::AT_FDCWD);
 
     /// Reads an fd from a syscall argument. The kernel ignores the upper half of the register.

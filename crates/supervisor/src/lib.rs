@@ -23,15 +23,17 @@
 //! | `stops.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
-//! | `descriptors.rs`, `lookup.rs` | what each fd refers to |
+//! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
+//! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces |
+//! | `probes.rs` | finds out what the host lets a supervisor do |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
 //! | `diagnostics.rs` | values in the diagnostic log |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
-//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
+//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
@@ -50,9 +52,11 @@ mod diagnostics;
 mod disk;
 mod epolls;
 mod exec;
+mod fd_passing;
 mod go_runtime;
 mod growing_file;
 mod ids;
+mod injection;
 mod instructions;
 mod kernel_signals;
 mod lifecycle;
@@ -62,8 +66,10 @@ mod lookup;
 mod machine;
 mod maps;
 mod memory;
+mod namespaces;
 mod network;
 mod poller;
+mod probes;
 mod process;
 mod program_end;
 mod random;
@@ -91,6 +97,7 @@ mod vdso;
 mod wait;
 mod watchdog;
 
-pub use lockstep::{supervise, test_supervisor};
+pub use lockstep::supervise;
+pub use probes::{probe_breakpoints, probe_cpuid_faulting, probe_ptrace};
 pub use spawn::exec_traced;
 pub use syscalls::Profile as SyscallProfile;

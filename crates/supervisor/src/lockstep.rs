@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::{SupervisorConfig, die_of};
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
+use splitbrain_core::base::{Draw, NodeDate, beginning, limits};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
@@ -17,7 +17,6 @@ use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_host::diagnostic_log;
 
 use crate::disk::Disk;
-use crate::ids::Fd;
 use crate::network::Network;
 use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
@@ -147,22 +146,6 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
     Ok(ExitCode::SUCCESS)
 }
 
-/// Checks that a supervisor can run programs on this host.
-///
-/// # Errors
-/// The kernel denies `ptrace` or `pidfd_getfd`.
-pub fn test_supervisor() -> io::Result<()> {
-    const LIMIT_MS: u64 = 1_000;
-    let (mut supervisor, [input, output]) =
-        Supervisor::new(NodeName { kind: NodeKind::Server, number: 0 }, 0, Draw::of(0), LIMIT_MS)?;
-    supervisor.start_program(&["true".to_owned()], [input.into(), output.into()])?;
-    let program = &supervisor.tasks[supervisor.program.pid.expect("the program has been started")];
-    program.dup_fd(Fd::STDIN).map(drop).ok_or_else(|| {
-        let advice = "in a container, allow it with `docker run --cap-add SYS_PTRACE`";
-        io::Error::other(format!("not permitted to copy fds from other processes; {advice}"))
-    })
-}
-
 /// Starts the program of a node. A client with a network may have none, and only run commands.
 fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Result<Supervisor> {
     let SupervisorConfig { name, now, date, incarnation, step_limit_ms, .. } = *config;
@@ -170,9 +153,11 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.options = config.options.clone();
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
-    supervisor.adopt_files(&config.file_times);
+    supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());
     if let Some(disk) = &config.disk {
-        supervisor.disk = Some(Disk::open(name, disk, rng_seed.named("disk"))?);
+        let data =
+            supervisor.data_directory.clone().ok_or_else(|| io::Error::other("the node has no data directory"))?;
+        supervisor.disk = Some(Disk::open(name, disk, data, rng_seed.named("disk"))?);
     }
     if let Some(plan) = &config.options.threads {
         supervisor.stalls = Some(Stalls::new(name, plan, rng_seed.named("threads"), incarnation, now));

@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fs::{self, File, Metadata};
 use std::io::ErrorKind;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
 
@@ -38,13 +38,9 @@ impl Supervisor {
 
     /// Asks the kernel about an fd, without entering it into the table.
     pub fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
-        let dup = self.tasks.process_of(tid).dup_fd(fd).map(File::from);
-        let metadata = match dup.as_ref().map_or_else(|| fs::metadata(fd_link(tid, fd)), File::metadata) {
-            Err(error) if error.kind() == ErrorKind::NotFound || fd.0 < 0 => return Err(Errno::BADF),
-            metadata => metadata.ok(),
-        };
+        let (metadata, dup) = self.status_and_dup(tid, fd)?;
         let kind = metadata.as_ref().map_or(FileKind::Unknown, |file| self.kind_of(tid, fd, file, dup.as_ref()));
-        let dup = dup.map(OwnedFd::from).or_else(|| self.streams.dup_if_stdin(metadata.as_ref()?));
+        let dup = dup.map(OwnedFd::from);
         Ok(Descriptor {
             id: self.poller.next_id(),
             fd,
@@ -60,10 +56,32 @@ impl Supervisor {
         })
     }
 
+    /// Without `pidfd_getfd`, only the files that may block are duplicated.
+    fn status_and_dup(&self, tid: Tid, fd: Fd) -> Result<(Option<Metadata>, Option<File>), Errno> {
+        let is_stored = |file: &Metadata| file.is_dir() || file.is_file() && file.size() != QUEUE_BYTES;
+        match self.tasks.process_of(tid).getfd(fd).map(File::from) {
+            Ok(dup) => return Ok((dup.metadata().ok(), Some(dup))),
+            Err(_) if fd.0 < 0 => return Err(Errno::BADF),
+            Err(_) => {}
+        }
+        match fs::metadata(fd_link(tid, fd)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Err(Errno::BADF),
+            Ok(file) if is_stored(&file) => Ok((Some(file), None)),
+            Ok(file) => Ok((Some(file), self.dup_fd(tid, fd).map(File::from))),
+            Err(_) => {
+                let dup = self.dup_fd(tid, fd).map(File::from);
+                // The disk needs `/proc` to follow a stored file, so that stays unknown.
+                let file = dup.as_ref().and_then(|dup| dup.metadata().ok()).filter(|it| !it.is_dir() && !it.is_file());
+                Ok(file.zip(dup).unzip())
+            }
+        }
+    }
+
     fn kind_of(&self, tid: Tid, fd: Fd, file: &Metadata, dup: Option<&File>) -> FileKind {
         let is_queue = || {
             file.size() == QUEUE_BYTES && dup.is_some_and(|dup| fstatfs(dup).is_ok_and(|it| it.f_type == MQUEUE_MAGIC))
         };
+        let link = || dup.map_or_else(|| fd_link(tid, fd), |dup| format!("/proc/self/fd/{}", dup.as_raw_fd()));
         match file.file_type() {
             kind if kind.is_file() && is_queue() => FileKind::Notifier,
             kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
@@ -77,7 +95,7 @@ impl Supervisor {
             }
             kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,
             kind if kind.is_char_device() || kind.is_block_device() => FileKind::Device,
-            _ => match fs::read_link(fd_link(tid, fd)).unwrap_or_default().to_str() {
+            _ => match fs::read_link(link()).unwrap_or_default().to_str() {
                 Some("anon_inode:[eventpoll]") => FileKind::Epoll,
                 Some("anon_inode:[signalfd]") => FileKind::Signalfd,
                 _ => FileKind::Notifier,

@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::rc::Rc;
 
+use rustix::io::Errno;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use crate::abi::{Address, IoEvent, NULL};
@@ -117,19 +118,12 @@ impl Process {
         self.scratch != NULL
     }
 
-    /// Duplicates one of its fds into the supervisor, unless the kernel refuses.
-    pub fn dup_fd(&self, fd: Fd) -> Option<OwnedFd> {
+    /// Duplicates one of its fds with `pidfd_getfd`. `Supervisor::dup_fd` also works where that is refused, but slowly.
+    pub fn getfd(&self, fd: Fd) -> Result<OwnedFd, Errno> {
         if fd.0 < 0 {
-            return None;
+            return Err(Errno::BADF);
         }
-        pidfd_getfd(self.pidfd.as_ref()?, fd.0, PidfdGetfdFlags::empty()).ok()
-    }
-
-    pub fn can_dup_fds(&self) -> bool {
-        // The kernel checks the permission before it looks for the fd.
-        self.pidfd.as_ref().is_some_and(|pidfd| {
-            pidfd_getfd(pidfd, i32::MAX, PidfdGetfdFlags::empty()).err() == Some(rustix::io::Errno::BADF)
-        })
+        pidfd_getfd(self.pidfd.as_ref().ok_or(Errno::NOSYS)?, fd.0, PidfdGetfdFlags::empty())
     }
 
     /// Writes its `vdso_clock` to where its vDSO reads it.
@@ -178,5 +172,10 @@ pub fn has_handler(pid: Pid, signal: Signal) -> bool {
 }
 
 fn proc_field(path: &str, name: &str) -> Option<String> {
-    fs::read_to_string(path).ok()?.lines().find_map(|line| Some(line.strip_prefix(name)?.trim().to_owned()))
+    field_in(&fs::read_to_string(path).ok()?, name).map(str::to_owned)
+}
+
+/// Returns the value after `name` in the text of a file in `/proc`.
+pub fn field_in<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| Some(line.strip_prefix(name)?.trim()))
 }

@@ -1,5 +1,8 @@
 //! The seeded RNG behind `getrandom`, `/dev/urandom` and `AT_RANDOM`.
 
+use std::fs::File;
+use std::io::{self, Read as _};
+
 use splitbrain_core::base::{Draw, Rng};
 
 /// All randomness of a node's processes.
@@ -20,4 +23,11 @@ impl Random {
         bytes.truncate(length);
         bytes
     }
+}
+
+/// Returns bytes that differ in each run, for names on the host that no program sees.
+pub fn host_random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    Ok(bytes)
 }

@@ -89,7 +89,7 @@ impl Supervisor {
             return combine(self, Vec::new());
         }
         if size_of_val(&pollfds[..]) as u64 > VDSO_DATA_OFFSET {
-            return Ok(Unsupported("a poll of over 500 files on a host that denies the pidfd_getfd syscall"));
+            return Ok(Unsupported("a poll of over 500 files in an undumpable process"));
         }
         let address = self.write_scratch(tid, &encode_all(&pollfds));
         execute(

@@ -6,6 +6,8 @@ use rustix::io::Errno;
 
 use crate::ids::{Fd, Pid, Tid};
 
+/// The bytes below the stack pointer that a function may use (System V ABI, section 3.2.2).
+pub const RED_ZONE: u64 = 128;
 /// The length of the `syscall` instruction.
 const SYSCALL_BYTES: u64 = 2;
 /// The syscall number that makes the kernel skip the syscall.
@@ -159,6 +161,15 @@ impl Registers {
 
     pub fn is_same_syscall(&self, other: &Self) -> bool {
         self.number() == other.number() && self.has_same_rip_and_rsp(other)
+    }
+
+    /// Returns the registers before a syscall by the `syscall` instruction at an address.
+    pub fn about_to_call(mut self, number: i64, instruction: u64) -> Self {
+        /// This flag makes the CPU ignore a hardware breakpoint at the next instruction.
+        const RESUME_FLAG: u64 = 1 << 16;
+        (self.0.rax, self.0.orig_rax, self.0.rip) = (number.cast_unsigned(), SKIP_SYSCALL, instruction);
+        self.0.eflags |= RESUME_FLAG;
+        self
     }
 
     /// Moves back to the `syscall` instruction, so that the thread restarts the syscall.

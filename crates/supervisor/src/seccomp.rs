@@ -47,7 +47,8 @@ fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
 
 fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
     match class {
-        Some(Class::Pass) => vec![give(libc::SECCOMP_RET_ALLOW)],
+        Some(Class::Namespaced(_)) if profile.emulates_namespaces => code_for_trap(&Trap::Always, profile),
+        Some(Class::Pass | Class::Namespaced(_)) => vec![give(libc::SECCOMP_RET_ALLOW)],
         Some(Class::Skip) => vec![give(libc::SECCOMP_RET_ERRNO)],
         Some(Class::Refuse(errno)) => vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())],
         Some(Class::Emulate { trap, .. }) => code_for_trap(trap, profile),
@@ -99,10 +100,16 @@ mod tests {
     use crate::registers::TRAP_MARK;
     use crate::syscalls::DiskStops;
 
-    const WITH_NETWORK: Profile =
-        Profile { is_go: false, has_network: true, has_terminal: false, has_stalls: false, disk: DiskStops::None };
-    const WITHOUT_NETWORK: Profile =
-        Profile { is_go: false, has_network: false, has_terminal: false, has_stalls: false, disk: DiskStops::None };
+    const WITH_NETWORK: Profile = Profile {
+        is_go: false,
+        has_network: true,
+        has_terminal: false,
+        has_stalls: false,
+        emulates_namespaces: false,
+        is_ordinary_user: false,
+        disk: DiskStops::None,
+    };
+    const WITHOUT_NETWORK: Profile = Profile { has_network: false, ..WITH_NETWORK };
 
     /// Interprets the instructions that `compile` uses.
     fn run(filter: &[sock_filter], number: i64, args: [u64; 6]) -> u32 {
@@ -130,7 +137,7 @@ mod tests {
         let filter = compile(WITH_NETWORK);
         for number in (0..1_024).chain([0x4000_0000, -1]) {
             let expected = match class_of(number) {
-                Some(Class::Pass) => SECCOMP_RET_ALLOW,
+                Some(Class::Pass | Class::Namespaced(_)) => SECCOMP_RET_ALLOW,
                 Some(Class::Skip) => SECCOMP_RET_ERRNO,
                 Some(Class::Refuse(errno)) => SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned(),
                 Some(Class::Emulate { trap: Trap::Always, .. }) | None => SECCOMP_RET_TRACE,

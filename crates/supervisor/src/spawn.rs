@@ -14,10 +14,11 @@ use std::{fs, io};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{SigSet, Signal, raise};
-use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, program_command,
-    restrict_socket_families,
+    EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started,
+    program_command, restrict_socket_families,
 };
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
@@ -36,6 +37,7 @@ use crate::instructions::trap_rdtsc;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::limits::Limits;
+use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::Substitutes;
 use crate::poller::Poller;
 use crate::process::{Process, is_go};
@@ -96,6 +98,8 @@ impl Supervisor {
             console_status: ConsoleStatus::default(),
             network: None,
             disk: None,
+            namespaces: None,
+            data_directory: None,
             spin: NodeSpin::default(),
             stalls: None,
             watchdog: Watchdog::start(step_limit_ms),
@@ -107,12 +111,16 @@ impl Supervisor {
     }
 
     /// Gives the files that the master has prepared for the node virtual numbers and times.
-    pub fn adopt_files(&mut self, journal: &Path) {
+    pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>) {
         self.inodes.open_journal(journal);
+        if let Some(mounts) = mounts {
+            self.emulate_mounts(mounts);
+        }
+        self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
         self.number_working_directories();
         // The master may have given a new or wiped directory the inode of a file that a node has known.
         let data =
-            std::env::var_os(DATA_FOLDER).filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
+            self.data_directory.clone().filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
         for file in data.into_iter().chain(["/proc/self/fd/2".into()]).filter_map(|path| fs::metadata(path).ok()) {
             self.note_created(HostInode::of(&file));
         }
@@ -138,8 +146,13 @@ impl Supervisor {
         virtual_pid: VirtualPid,
         directory: Option<RawPath>,
     ) -> io::Result<Pid> {
+        let directory = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone());
+        let executable = argv.first().and_then(|name| self.find_executable(name, directory.as_deref()));
         let profile = Profile {
-            is_go: false,
+            // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
+            is_go: executable.is_some_and(|path| is_go(&path)),
+            emulates_namespaces: self.namespaces.is_some(),
+            is_ordinary_user: self.user().is_some_and(|user| user.id() != 0),
             has_network: self.network.is_some(),
             has_terminal: self.terminal.is_some(),
             has_stalls: self.stalls.is_some(),
@@ -154,15 +167,17 @@ impl Supervisor {
         if profile.has_stalls && std::env::var_os(GO_THREADS.0).is_none() {
             command.envs([GO_THREADS]);
         }
-        if let Some(directory) = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone()) {
-            command.current_dir(directory);
+        if let Some(directory) = directory {
+            command.current_dir(self.enter_directory(&directory));
         }
         // A program may signal its whole process group, so it gets one of its own.
         command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
         command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED);
         log::info!(target: SCHEDULER, "process {virtual_pid} starts: {argv:?}");
         let pid = Pid::from_raw(self.tsc_trap.suspended(|| command.spawn())?.id().cast_signed());
-        waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))?;
+        if let WaitStatus::Exited(..) = waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))? {
+            return Err(io::Error::other("the kernel refused ptrace"));
+        }
         let events = Options::PTRACE_O_TRACESECCOMP
             | Options::PTRACE_O_TRACECLONE
             | Options::PTRACE_O_TRACEFORK
@@ -176,6 +191,14 @@ impl Supervisor {
         self.run_queue.push(Tid::leader_of(pid));
         Ok(pid)
     }
+
+    /// Searches `PATH`, as `execvp` does in `directory`.
+    fn find_executable(&self, name: &str, directory: Option<&Path>) -> Option<PathBuf> {
+        let search_path = if name.contains('/') { ".".into() } else { std::env::var_os("PATH")? };
+        let candidates =
+            std::env::split_paths(&search_path).map(|it| directory.unwrap_or(".".as_ref()).join(it).join(name));
+        candidates.map(|path| self.path_on_host(&path, LastLink::Follow)).find(|file| file.is_file())
+    }
 }
 
 /// The launcher: lets the parent trace this process, and executes `argv`. Returns only on failure.
@@ -183,9 +206,7 @@ impl Supervisor {
 /// # Errors
 /// The kernel refuses, or the program cannot be started.
 pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
-    // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
-    let is_go = argv.first().and_then(|name| find_executable(name)).is_some_and(|executable| is_go(&executable));
-    become_tracee(Profile { is_go, ..profile })?;
+    become_tracee(profile)?;
     // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
     let mut command = program_command(argv)?;
     command.env_remove("PYTHONHASHSEED");
@@ -203,19 +224,10 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     splitbrain_sys::reset_signal_actions();
     SigSet::empty().thread_set_mask()?;
     Limits::default().apply_to_this_process()?;
-    keep_capabilities(SERVER_CAPABILITIES)?;
+    keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
     if profile.has_network {
         restrict_socket_families()?;
     }
     trap_rdtsc()?;
     install_filter(profile)
-}
-
-/// Searches `PATH`, as `execvp` does.
-fn find_executable(name: &str) -> Option<PathBuf> {
-    if name.contains('/') {
-        return Some(PathBuf::from(name));
-    }
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|directory| directory.join(name)).find(|file| file.is_file())
 }

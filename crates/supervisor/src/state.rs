@@ -1,13 +1,14 @@
 //! The supervisor's state, and the transitions of a thread between runnable and blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::TscTrap;
 
-use crate::abi::{Address, Plain, Timespec};
+use crate::abi::{Address, NULL, Plain, Timespec};
 use crate::action::Resume;
 use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
@@ -17,9 +18,12 @@ use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
+use crate::namespaces::state::EmulatedNamespaces;
 use crate::network::Network;
 use crate::poller::Poller;
+use crate::process::VDSO_DATA_OFFSET;
 use crate::random::Random;
+use crate::registers::{RED_ZONE, Registers};
 use crate::run_queue::RunQueue;
 use crate::spin::state::NodeSpin;
 use crate::stalls::node::Stalls;
@@ -66,6 +70,10 @@ pub struct Supervisor {
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.
     pub disk: Option<Disk>,
+    /// `None` if the node has real namespaces, or needs none.
+    pub namespaces: Option<EmulatedNamespaces>,
+    /// The path by which the supervisor reaches `{data}`.
+    pub data_directory: Option<PathBuf>,
     pub spin: NodeSpin,
     /// `None` unless the script has the option `threads`.
     pub stalls: Option<Stalls>,
@@ -224,9 +232,17 @@ impl Supervisor {
     /// Puts an argument for a rewritten syscall into the scratch area, and returns its address.
     /// The area holds one argument at a time.
     pub fn write_scratch(&self, tid: Tid, bytes: &[u8]) -> Address {
-        let process = self.tasks.process_of(tid);
-        process.memory.poke_bytes(process.scratch, bytes);
-        process.scratch
+        let address = self.scratch(tid);
+        self.tasks.process_of(tid).memory.poke_bytes(address, bytes);
+        address
+    }
+
+    /// Returns the address of the scratch area. The launcher has none, but a large stack.
+    pub fn scratch(&self, tid: Tid) -> Address {
+        match self.tasks.process_of(tid).scratch {
+            NULL => Registers::of(tid).map_or(NULL, |registers| registers.0.rsp - RED_ZONE - VDSO_DATA_OFFSET),
+            scratch => scratch,
+        }
     }
 
     pub fn scratch_string(&self, tid: Tid, text: impl AsRef<[u8]>) -> Address {

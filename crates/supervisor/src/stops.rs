@@ -14,7 +14,7 @@ use crate::registers::{Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::spin::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
-use crate::syscalls::{cost_of, handle, name_of};
+use crate::syscalls::{Class, class_of, cost_of, handle, name_of};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus, wait_for};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
@@ -60,6 +60,12 @@ impl Supervisor {
             (WaitStatus::PtraceSyscall(tid), Resume::ToSyscallExit(syscall, on_exit)) => {
                 self.on_syscall_exit(tid, syscall, on_exit)
             }
+            (WaitStatus::PtraceSyscall(tid), Resume::ToUncountedExit(syscall, after)) => {
+                let exit = Registers::of(tid)?.at_exit_of(&syscall);
+                after(self, exit.result());
+                exit.store(tid)?;
+                Ok(Some(Resume::Continue))
+            }
             (
                 WaitStatus::PtraceEvent(tid, event @ (PTRACE_EVENT_CLONE | PTRACE_EVENT_FORK | PTRACE_EVENT_VFORK)),
                 _,
@@ -74,7 +80,7 @@ impl Supervisor {
                 self.on_handler_entry(tid, signal).map(|()| Some(Resume::Continue))
             }
             (WaitStatus::Stopped(tid, Signal::SIGSTOP), last) if self.watchdog.take_ended_sleep() => match last {
-                Resume::ToSyscallExit(..) => Ok(Some(last)),
+                Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => Ok(Some(last)),
                 _ => self.on_watchdog_stop(tid),
             },
             (WaitStatus::Stopped(tid, Signal::SIGSEGV), _) => match self.emulate_instruction(tid)? {
@@ -125,6 +131,18 @@ impl Supervisor {
         }
     }
 
+    /// Handles a seccomp stop if it must not count, because it does not occur on every host or in every run.
+    pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
+        self.restore_process_name(tid);
+        if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_))) {
+            return self.handle_uncounted_isatty(tid, syscall);
+        }
+        if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
+            syscall.returning(result).store(tid)?;
+        }
+        Ok(true)
+    }
+
     /// Handles a syscall at which the seccomp filter has stopped a thread.
     fn on_syscall_entry(&mut self, tid: Tid, mut syscall: Registers) -> io::Result<Option<Resume>> {
         if let Some(original) = syscall.without_trap_mark() {
@@ -164,6 +182,7 @@ impl Supervisor {
     fn run_handler(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let action = action_of(handle(self, tid, &syscall));
+        let action = self.emulate_namespaces(tid, &syscall, action);
         let resume = match self.pace_syscall_loop(tid, &syscall, action) {
             SyscallAction::PassThrough => {
                 log::debug!(target: SYSCALLS, "thread {} {} is passed through", self.tasks.log_id(tid), name_of(syscall.number()));
@@ -172,6 +191,10 @@ impl Supervisor {
             SyscallAction::Return(result) => {
                 self.log_result(tid, &syscall, result);
                 Resume::WithRegisters(syscall.returning(result))
+            }
+            SyscallAction::PassAs(rewritten, after) => {
+                rewritten.store(tid)?;
+                Resume::ToUncountedExit(syscall, after)
             }
             SyscallAction::Execute(rewritten, on_exit) => {
                 rewritten.store(tid)?;
@@ -233,6 +256,7 @@ impl Supervisor {
                 self.end = Some(ExitReason::Unsupported(reason));
             }
             SyscallAction::PassThrough
+            | SyscallAction::PassAs(..)
             | SyscallAction::Return(_)
             | SyscallAction::Execute(..)
             | SyscallAction::AwaitExit(_) => unreachable!("the action does not fit the stop {stop:?}"),
@@ -326,7 +350,7 @@ fn resume_thread(tid: Tid, resume: &Resume, stops_at_any_syscall: bool) -> io::R
         Resume::Continue | Resume::WithRegisters(_) => ptrace::cont(tid.as_pid(), None)?,
         Resume::WithSignal(signal) => splitbrain_sys::ptrace::cont(tid.as_pid(), signal.0)?,
         Resume::IntoHandler(signal) => splitbrain_sys::ptrace::step(tid.as_pid(), signal.0)?,
-        Resume::ToSyscallExit(..) => ptrace::syscall(tid.as_pid(), None)?,
+        Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => ptrace::syscall(tid.as_pid(), None)?,
     }
     Ok(())
 }

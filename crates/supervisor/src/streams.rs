@@ -73,11 +73,6 @@ impl Streams {
         HostInode::of(file) == self.stdin_inode
     }
 
-    /// Returns a duplicate of the stdin pipe, if a file is that. This needs no `pidfd_getfd`.
-    pub fn dup_if_stdin(&self, file: &Metadata) -> Option<OwnedFd> {
-        self.is_stdin(file).then(|| self.stdin_reader.try_clone().ok())?
-    }
-
     pub fn set_stdin_blocking(&self, is_blocking: bool) -> io::Result<()> {
         let flags = if is_blocking { OFlag::empty() } else { OFlag::O_NONBLOCK };
         fcntl(&self.stdin_reader, FcntlArg::F_SETFL(flags))?;

@@ -97,6 +97,10 @@ pub enum MasterCommand {
         /// when TOPIC is `manual`, as in `master help manual faults`.
         name: Vec<String>,
     },
+    /// Show what works on this host, and the remedy for what does not.
+    #[command(after_help = "Example:
+  master doctor")]
+    Doctor,
     /// Print a shell completion script.
     #[command(after_help = "Example:
   master completions bash > ~/.local/share/bash-completion/completions/master")]

@@ -10,6 +10,7 @@ mod common;
 mod compare;
 mod completions;
 mod crashes;
+mod doctor;
 mod explore;
 mod explore_scope;
 mod findings;
@@ -80,6 +81,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::History(arguments)) => history::history(&arguments),
         Some(MasterCommand::Maelstrom(MaelstromCommand::Test(arguments))) => maelstrom::maelstrom(&arguments),
         Some(MasterCommand::Help { topic, name }) => help::help(topic.as_deref(), &name.join(" ")),
+        Some(MasterCommand::Doctor) => doctor::doctor(),
         Some(MasterCommand::Completions { shell }) => completions::completions(shell),
         Some(MasterCommand::Man { directory }) => man::man(&directory),
     };

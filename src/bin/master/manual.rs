@@ -33,6 +33,7 @@ const PAGES: &[(&str, &str)] = pages![
     "first-golden-test",
     "golden-tests",
     "grading",
+    "installation",
     "library",
     "node-protocol",
     "record",

@@ -11,10 +11,13 @@ use std::str::FromStr;
 use splitbrain_container as container;
 use splitbrain_container::receive_config;
 use splitbrain_explore::planted::PlantedBug;
+use splitbrain_host::features::HostFeature;
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::{Consistency, Protocol, node};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_supervisor as supervisor;
+
+use crate::doctor::probe;
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
@@ -65,10 +68,12 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
         "first" => return container::run_first_process(&words.command()?),
         #[cfg(target_arch = "x86_64")]
         "supervise" => return supervisor::supervise(&receive_config()?, &words.command()?),
-        #[cfg(target_arch = "x86_64")]
-        "test-supervisor" => supervisor::test_supervisor()?,
-        #[cfg(not(target_arch = "x86_64"))]
-        "test-supervisor" => return Err(io::Error::other("the supervisor requires x86-64")),
+        "probe" => {
+            let feature =
+                HostFeature::ALL.get(read::<usize>(&words.next()?)?).ok_or_else(|| misuse("no such feature"))?;
+            follow()?;
+            return Ok(probe(*feature));
+        }
         #[cfg(target_arch = "x86_64")]
         "traced" => match supervisor::exec_traced(words.json()?, &words.command()?)? {},
         "within" => {

@@ -43,5 +43,5 @@ fn a_build_is_not_blamed_for_a_tmpdir_that_fills_up() {
 #[test]
 fn a_refused_sandbox_still_brings_the_advice() {
     let outcome = Workspace::with(&[("hw/a.txt", SCRIPT)]).master_under("--bounding-set -sys_admin", &GRADE);
-    assert!(outcome.code == Some(4) && outcome.text.contains("--privileged. With --box off"), "{outcome:?}");
+    assert!(outcome.code == Some(4) && outcome.text.contains("--privileged`. With --box off"), "{outcome:?}");
 }

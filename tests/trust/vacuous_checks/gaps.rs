@@ -8,6 +8,7 @@ use test_needs::needs;
 
 use super::{Directory, assert_says};
 use crate::support::binary::{Run, golden};
+use crate::support::hosts::RESTRICT;
 
 /// A way to get a gap from a program.
 struct Row {
@@ -70,7 +71,7 @@ const ROWS: [Row; 10] = [
         words: "no thread",
         ..SOUND
     },
-    Row { kind: GapKind::HostFallback, words: "all nodes share", ..SOUND },
+    Row { kind: GapKind::HostFallback, words: "address randomization", ..SOUND },
     Row {
         kind: GapKind::Other,
         before: "joinServer 2\njoinServer 3\npartition s1 | s2\nheal",
@@ -119,7 +120,7 @@ impl Row {
     fn master(&self, directory: &Directory, arguments: &str) -> String {
         let mut command = Command::new("env");
         if self.kind == GapKind::HostFallback {
-            command.args(["setpriv", "--bounding-set", "-sys_admin"]);
+            command.arg(&*RESTRICT).arg("aslr");
         }
         command.arg(env!("CARGO_BIN_EXE_master")).args(arguments.split(' ')).current_dir(directory.0.path());
         golden(&Run::begin(command.env("COLUMNS", "0").env("SPLITBRAIN_KEEP_MB", "0"), "").end())
@@ -155,7 +156,7 @@ impl Row {
     }
 }
 
-#[needs(root, setpriv, namespaces, ptrace)]
+#[needs(cc, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {

@@ -1,19 +1,17 @@
 //! The network device of a node, which the master gets from the node's guard; and the segmentation of its packets.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use rustix::process::geteuid;
-use rustix::thread::{CapabilitySet, capabilities};
-use splitbrain_container::{Guarded, NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
+use splitbrain_container::{NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::machine::Packet;
+use splitbrain_host::features::HostFeature;
 use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
 
 use crate::launcher::guard_config;
@@ -48,7 +46,7 @@ impl StartedNode {
         let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
         send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
-        send_configs(&mut child, &guard_config(Guarded::Helper, Some(namespaces.clone())));
+        send_configs(&mut child, &guard_config(namespaces));
         Ok(Self { child, log_start, socket })
     }
 
@@ -77,51 +75,9 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
         }
         _ if text.is_empty() => Err(io::Error::other("its guard process has exited")),
         _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
-            Some(refusal) => format!("{refusal}; {}", advice(&Privileges::of_this_process())),
+            Some(refusal) => format!("{refusal}; {}", HostFeature::NetworkDevices.remedy()),
             None => text,
         })),
-    }
-}
-
-/// What decides whether this process may make networks.
-#[derive(Clone, Copy, Debug)]
-struct Privileges {
-    is_root: bool,
-    /// Whether it may make namespaces and network devices. Root in a container mostly may not.
-    is_complete: bool,
-    /// Whether AppArmor forbids namespaces to ordinary users, as on Ubuntu.
-    is_restricted: bool,
-}
-
-impl Privileges {
-    fn of_this_process() -> Self {
-        let own = capabilities(None).map_or(CapabilitySet::empty(), |own| own.effective);
-        let restricts = fs::read_to_string(Path::new("/proc/sys").join(RESTRICTION.replace('.', "/")));
-        Self {
-            is_root: geteuid().is_root(),
-            is_complete: own.contains(CapabilitySet::SYS_ADMIN | CapabilitySet::NET_ADMIN)
-                && Path::new("/dev/net/tun").exists(),
-            is_restricted: restricts.is_ok_and(|text| text.trim() == "1"),
-        }
-    }
-}
-
-/// The setting by which AppArmor takes the capabilities in new namespaces from ordinary users.
-const RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
-
-/// Returns what the user can do where the kernel refuses a network.
-fn advice(privileges: &Privileges) -> String {
-    match privileges {
-        Privileges { is_root: true, is_complete: false, .. } => {
-            "root lacks CAP_SYS_ADMIN, CAP_NET_ADMIN or /dev/net/tun here; start the container with `docker run \
-             --privileged`"
-                .to_owned()
-        }
-        Privileges { is_root: false, is_restricted: true, .. } => format!(
-            "{RESTRICTION} forbids this for unprivileged users; `sudo sysctl -w {RESTRICTION}=0` allows it until the \
-             next reboot"
-        ),
-        _ => "this requires root, or unprivileged user namespaces and access to /dev/net/tun".to_owned(),
     }
 }
 
@@ -146,25 +102,4 @@ pub fn segment_packet(packet: &Packet) -> Vec<Packet> {
         Some(parts.map(single).collect())
     };
     split().unwrap_or_else(|| vec![packet.clone()])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_refused_network_is_explained_by_what_refuses_it() {
-        let all = Privileges { is_root: true, is_complete: true, is_restricted: true };
-        for (privileges, part) in [
-            (Privileges { is_complete: false, ..all }, "`docker run --privileged`"),
-            (
-                Privileges { is_root: false, is_complete: false, ..all },
-                "`sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`",
-            ),
-            (Privileges { is_root: false, is_complete: false, is_restricted: false }, "this requires root"),
-            (all, "this requires root"),
-        ] {
-            assert!(advice(&privileges).contains(part), "{privileges:?}: {}", advice(&privileges));
-        }
-    }
 }

@@ -435,7 +435,7 @@ impl ReplayedNode {
         }
         let is_first = !std::mem::replace(&mut self.has_run, true);
         result.map_err(|error| match error {
-            ProtocolError::Died { .. } | ProtocolError::NoVirtualTime if is_first => {
+            ProtocolError::Died { .. } | ProtocolError::NoVirtualTime | ProtocolError::NoSupervisor(_) if is_first => {
                 ReplayStop::NotStarted { node: name, error: Box::new(error) }
             }
             _ => differs(b"", error.to_string().as_bytes()),

@@ -24,7 +24,6 @@ use splitbrain_container::DiskConfig;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
-use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
 use splitbrain_disk::{CallLabel, FileNotes, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog};
 
@@ -88,10 +87,9 @@ fn shown(path: &Path) -> String {
 }
 
 impl Disk {
-    pub fn open(node: NodeName, config: &DiskConfig, tearing: Draw) -> io::Result<Self> {
+    pub fn open(node: NodeName, config: &DiskConfig, data: PathBuf, tearing: Draw) -> io::Result<Self> {
         let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = config.setup.clone();
         let log_file = config.log_file.to_path_buf();
-        let data = std::env::var_os(DATA_FOLDER).ok_or_else(|| io::Error::other("the node has no data directory"))?;
         let mut log = UndoLog::new(model);
         if continues_log {
             match fs::read(&log_file) {
@@ -111,7 +109,7 @@ impl Disk {
         }
         Ok(Self {
             node,
-            root: root_of(data.into()),
+            root: root_of(data),
             log_file,
             log,
             notes,

@@ -15,13 +15,15 @@ use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::writes::RequestedWrite;
 use crate::disk::{Disk, gaps, real_path};
 use crate::ids::{Fd, Tid};
+use crate::namespaces::state::EmulatedNamespaces;
 use crate::network::is_script_command;
 use crate::state::Supervisor;
 
 const STDERR: Fd = Fd(libc::STDERR_FILENO);
 
 /// Returns a path as UTF-8, and relative to the working directory if it is below that.
-fn shown(real: &Path) -> PathBuf {
+fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> PathBuf {
+    let real = &namespaces.map_or_else(|| real.to_owned(), |it| it.paths.in_node(real));
     let directory = std::env::current_dir().unwrap_or_default();
     real.strip_prefix(directory).unwrap_or(real).to_string_lossy().into_owned().into()
 }
@@ -53,9 +55,13 @@ impl Supervisor {
         let Some(disk) = &mut self.disk else { return };
         if let Some(real) = real_path(path).filter(|real| !real.starts_with(&disk.root))
             && let Ok(file) = fs::metadata(path)
-            && self.inodes.mounts.of_device(file.dev()).is_persistent()
+            && self.inodes.mount_of(HostInode::of(&file)).is_persistent()
         {
-            disk.notes.outside.note_opened(&file, &shown(&real), flags.bits().cast_signed() & libc::O_DSYNC != 0);
+            disk.notes.outside.note_opened(
+                &file,
+                &shown(&real, self.namespaces.as_ref()),
+                flags.bits().cast_signed() & libc::O_DSYNC != 0,
+            );
             self.note_outside_path(path, HostInode::of(&file));
         }
     }
@@ -63,8 +69,9 @@ impl Supervisor {
     /// Notes whether the path of a followed file leads through a symbolic link in the data directory.
     fn note_outside_path(&mut self, path: &Path, inode: HostInode) {
         let Some(disk) = &mut self.disk else { return };
+        let followed = self.namespaces.iter().flat_map(|it| &it.followed_links).map(PathBuf::as_path);
         if disk.notes.outside.follows(inode)
-            && path.ancestors().any(|entry| entry.is_symlink() && disk.name_of_entry(entry).is_some())
+            && path.ancestors().chain(followed).any(|entry| entry.is_symlink() && disk.name_of_entry(entry).is_some())
         {
             disk.notes.outside.note_linked(inode);
         }
@@ -85,7 +92,7 @@ impl Supervisor {
             }
             disk.notes.outside.forget(inode);
         } else if let Some(Ok(directory)) = real.parent().map(fs::metadata) {
-            disk.notes.outside.note_name(inode, &shown(&real), HostInode::of(&directory));
+            disk.notes.outside.note_name(inode, &shown(&real, self.namespaces.as_ref()), HostInode::of(&directory));
         }
     }
 

@@ -1,7 +1,6 @@
 //! Syncs, which may lie, fail or take time. None reaches the host's disk.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
@@ -144,13 +143,11 @@ impl Supervisor {
         let mount = match &file.kind {
             FileKind::Unknown => return self.sync_everything(),
             FileKind::Substitute(substitute) => Mount::of_path(&substitute.file.path),
-            FileKind::Regular | FileKind::Directory | FileKind::Pipe if !is_memfd() => {
-                self.inodes.mounts.of_device(file.inode.device)
-            }
+            FileKind::Regular | FileKind::Directory | FileKind::Pipe if !is_memfd() => self.inodes.mount_of(file.inode),
             _ => return SyncEnd::default(),
         };
         let data = self.disk.as_ref().and_then(|disk| fs::metadata(&disk.root).ok());
-        if mount == data.map_or(&mounts::ROOT, |data| self.inodes.mounts.of_device(data.dev())) {
+        if mount == data.map_or(&mounts::ROOT, |data| self.inodes.mount_of(HostInode::of(&data))) {
             return self.sync_everything();
         }
         if mount.is_persistent() {

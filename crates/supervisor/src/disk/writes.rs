@@ -19,7 +19,7 @@ use crate::disk::names::DiskChange;
 use crate::disk::syncs::SyncEnd;
 use crate::disk::{Disk, call_on};
 use crate::ids::{Fd, Tid};
-use crate::process::fdinfo_field;
+use crate::process::{fdinfo, field_in};
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
@@ -71,12 +71,14 @@ impl Disk {
 
 impl Supervisor {
     pub fn open_file(&self, tid: Tid, file: &Descriptor) -> Option<OpenFile> {
-        if let Some(dup) = self.tasks.process_of(tid).dup_fd(file.fd).map(File::from) {
+        if let Ok(dup) = self.tasks.process_of(tid).getfd(file.fd).map(File::from) {
             let (position, flags) = (tell(&dup).ok()?, fcntl_getfl(&dup).ok()?);
             return Some(OpenFile { metadata: dup.metadata().ok()?, position, flags });
         }
-        let position = fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok()?;
-        Some(OpenFile { metadata: fs::metadata(fd_link(tid, file.fd)).ok()?, position, flags: file.flags(tid) })
+        let info = fdinfo(tid, file.fd);
+        let position = field_in(&info, "pos:")?.parse().ok()?;
+        let flags = OFlags::from_bits_retain(u32::from_str_radix(field_in(&info, "flags:")?, 8).ok()?);
+        Some(OpenFile { metadata: fs::metadata(fd_link(tid, file.fd)).ok()?, position, flags })
     }
 
     fn name_on_disk(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {

@@ -57,7 +57,7 @@ impl Supervisor {
     fn lock_row(&mut self, tid: Tid, HeldLock { fd, class, is_exclusive, owner, bytes }: &HeldLock) -> Option<String> {
         let path = HostPath::of_fd(tid, *fd);
         let file = path.metadata().ok()?;
-        let [major, minor] = self.inodes.mounts.of_device(file.dev()).device;
+        let [major, minor] = self.inodes.mount_of(HostInode::of(&file)).device;
         let file = format!("{major:02x}:{minor:02x}:{}", self.number_of(&file, || path.file_name()));
         let access = if *is_exclusive { "WRITE" } else { "READ" };
         let owner = if owner == "-1" { owner.clone() } else { self.translate_pid(owner) };

@@ -37,7 +37,7 @@ impl Supervisor {
 
     fn file_times(&mut self, file: &Metadata) -> FileTimes {
         self.inodes.forget_predecessor(file);
-        let is_stored = file.is_file() && self.inodes.mounts.of_device(file.dev()).is_persistent();
+        let is_stored = file.is_file() && self.inodes.mount_of(HostInode::of(file)).is_persistent();
         let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
         let boot = self.boot_date().cast_signed();
         let record = self.inodes.record(HostInode::of(file));

@@ -11,7 +11,7 @@ use splitbrain_disk::HostInode;
 use splitbrain_host::original_file::OriginalFile;
 
 use crate::machine::journal::{Journal, JournalEntry};
-use crate::machine::mounts::Mounts;
+use crate::machine::mounts::{Mount, Mounts};
 
 /// The numbers of files that nodes create are below this, and all others from here on. All of them are
 /// exact as JavaScript numbers.
@@ -46,6 +46,8 @@ pub(super) struct Record {
     pub was_read: bool,
     /// Whether it has its real modification time until a node changes it.
     pub needs_real_date: bool,
+    /// Its mount, if that is emulated and so has no device of its own.
+    pub mount: Option<&'static Mount>,
 }
 
 /// All files that a node has looked at or changed.
@@ -130,13 +132,33 @@ impl Inodes {
         }
     }
 
+    /// Drops what is known about the inode of a file that the master has just created.
+    pub fn forget(&mut self, file: &Metadata) {
+        *self.record(HostInode::of(file)) = Record::default();
+    }
+
+    pub fn mount_of(&self, key: HostInode) -> &'static Mount {
+        self.records.get(&key).and_then(|record| record.mount).unwrap_or_else(|| self.mounts.of_device(key.device))
+    }
+
+    pub fn assign_to_mount(&mut self, file: &Metadata, mount: &'static Mount) {
+        self.forget_predecessor(file);
+        self.record(HostInode::of(file)).mount = Some(mount);
+    }
+
+    /// Notes in which directory a file was created.
+    pub fn inherit_mount(&mut self, file: &Metadata, directory: Option<&Metadata>) {
+        let mount = directory.and_then(|directory| self.record(HostInode::of(directory)).mount);
+        self.record(HostInode::of(file)).mount = mount;
+    }
+
     /// Tells the other nodes what has changed in this step.
     pub fn end_step(&mut self) {
         self.has_read_journal = false;
-        let changed = std::mem::take(&mut self.changed);
+        let mut changed = std::mem::take(&mut self.changed);
+        changed.retain(|key| self.mount_of(*key).is_persistent());
         let Some(journal) = &mut self.journal else { return };
-        let persistent = changed.into_iter().filter(|key| self.mounts.of_device(key.device).is_persistent());
-        journal.append(persistent.filter_map(|key| {
+        journal.append(changed.into_iter().filter_map(|key| {
             let Record { number, times, is_deleted, .. } = self.records[&key];
             let FileTimes { access, modify, change, birth } = times?;
             let number = number.filter(|number| *number < FIRST_NAMED_NUMBER).unwrap_or(0);
@@ -151,6 +173,9 @@ impl Inodes {
                 let record = self.records.entry(HostInode { device: entry.device, inode: entry.inode }).or_default();
                 let [access, modify, change, birth] = entry.times;
                 record.times = Some(FileTimes { access, modify, change, birth });
+                if record.is_deleted && entry.is_deleted == 0 {
+                    record.mount = None;
+                }
                 record.is_deleted = entry.is_deleted != 0;
                 record.number = (entry.number != 0).then_some(entry.number).or(record.number);
             }

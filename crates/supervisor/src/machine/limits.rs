@@ -68,5 +68,8 @@ pub fn within_host(number: usize, limit: Limit) -> Limit {
     // These soft limits are mere defaults. The user has set any other to protect the host.
     let is_default = matches!(resource, Resource::Nofile | Resource::Stack | Resource::Core);
     let ceiling = if is_default { host.maximum } else { host.current };
-    limit.map(|value| value.min(ceiling.unwrap_or(UNLIMITED)))
+    let [soft, hard] = limit;
+    // The supervisor enforces hard limits itself, and `fd_passing.rs` needs a spare fd.
+    let hard = if matches!(resource, Resource::Nofile) { UNLIMITED } else { hard };
+    [soft, hard].map(|value| value.min(ceiling.unwrap_or(UNLIMITED)))
 }

@@ -1,8 +1,8 @@
 //! The mount table of a node. Every file system of the host that has no row appears as part of `/`.
 
-use std::fs::{self, Metadata};
+use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::libc;
 use splitbrain_container::FOLDER_OF_NODES;
@@ -17,7 +17,7 @@ const DISK_BYTES: u64 = 256 << 30;
 pub struct Mount {
     pub id: u64,
     parent: u64,
-    path: &'static str,
+    pub path: &'static str,
     /// The major and minor number.
     pub device: [u32; 2],
     source: &'static str,
@@ -49,7 +49,8 @@ const NODES: Mount = Mount { id: 10, parent: 8, path: FOLDER_OF_NODES, ..ROOT };
 /// The kernel's internal file system for pipes. It is in no table.
 const PIPES: Mount = pseudo(11, 0, "", "pipefs", 0x5049_5045);
 
-const PRIVATE: [&Mount; 3] = [&SHARED_MEMORY, &RUN, &TMP];
+/// In the order of `PRIVATE_DIRECTORIES`.
+pub const PRIVATE: [&Mount; 3] = [&TMP, &SHARED_MEMORY, &RUN];
 const TABLE: [&Mount; 10] = [&ROOT, &PROC, &SYS, &CGROUP, &DEV, &TERMINALS, &SHARED_MEMORY, &RUN, &TMP, &NODES];
 
 /// The mounts by the host's device numbers.
@@ -69,13 +70,6 @@ impl Mounts {
 
     pub fn of_device(&self, device: u64) -> &'static Mount {
         self.0.iter().find(|(known, _)| *known == device).map_or(&ROOT, |(_, mount)| mount)
-    }
-
-    /// Returns the mount and its real path, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
-    pub fn private_root(&self, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
-        let mount = Some(self.of_device(directory.dev())).filter(|mount| PRIVATE.contains(mount))?;
-        let path = fs::canonicalize(mount.path).ok()?;
-        (fs::metadata(&path).ok()?.ino() == directory.ino()).then_some((mount, path))
     }
 
     /// Returns whether a FIFO on this device is an anonymous pipe.

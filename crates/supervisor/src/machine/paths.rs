@@ -18,6 +18,9 @@ use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::system_files::has_virtual_files;
 use crate::machine::virtual_files::{Content, VirtualEntry, VirtualFile};
+pub use crate::namespaces::path_map::LastLink;
+use crate::namespaces::path_map::ResolvedPath;
+use crate::namespaces::state::PathArgument;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -30,13 +33,6 @@ const MAX_LINKS: usize = 8;
 pub struct PathArg {
     pub dirfd: Option<usize>,
     pub path: usize,
-}
-
-/// Whether a symlink at the end of a path is followed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LastLink {
-    Follow,
-    Keep,
 }
 
 /// Where a path leads.
@@ -54,6 +50,8 @@ pub struct HostPath {
     /// Whether the kernel must get `for_supervisor`, because the program's path has virtual parts.
     pub is_translated: bool,
     pub last_link: LastLink,
+    /// Its way through the emulated mounts, if there are any.
+    resolved: Option<ResolvedPath>,
 }
 
 impl LastLink {
@@ -69,14 +67,14 @@ impl PathArg {
 
 impl HostPath {
     pub fn of_fd(tid: Tid, fd: Fd) -> Self {
-        let link = if fd == Fd::CWD { format!("/proc/{tid}/cwd") } else { fd_link(tid, fd) };
-        Self { given: Vec::new(), for_supervisor: link.into(), is_translated: false, last_link: LastLink::Follow }
+        let for_supervisor = fd_link(tid, fd).into();
+        Self { given: Vec::new(), for_supervisor, is_translated: false, last_link: LastLink::Follow, resolved: None }
     }
 
     pub fn metadata(&self) -> io::Result<Metadata> {
         match self.last_link {
             LastLink::Follow => fs::metadata(&self.for_supervisor),
-            LastLink::Keep => fs::symlink_metadata(&self.for_supervisor),
+            LastLink::Keep | LastLink::Entry => fs::symlink_metadata(&self.for_supervisor),
         }
     }
 
@@ -109,10 +107,37 @@ impl Supervisor {
                 _ => memory.read_string(address, libc::PATH_MAX as usize)?,
             },
         };
-        self.locate_path(tid, arg.dirfd.map_or(Fd::CWD, |index| Fd::from_arg(args[index])), given, last_link)
+        let dirfd = arg.dirfd.map_or(Fd::CWD, |index| Fd::from_arg(args[index]));
+        let mut target = self.locate_path(tid, dirfd, given, last_link)?;
+        if let (Some(namespaces), PathTarget::Host(path)) = (&mut self.namespaces, &mut target)
+            && let Some(mut resolved) = path.resolved.take()
+        {
+            namespaces.followed_links = std::mem::take(&mut resolved.links);
+            namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
+        }
+        Ok(target)
     }
 
     pub fn locate_path(
+        &mut self,
+        tid: Tid,
+        dirfd: Fd,
+        given: Vec<u8>,
+        last_link: LastLink,
+    ) -> Result<PathTarget, Errno> {
+        let mut target = self.locate_virtual(tid, dirfd, given, last_link)?;
+        if let PathTarget::Host(path) = &mut target {
+            let text = if path.is_translated { path.for_supervisor.as_os_str().as_bytes() } else { &path.given };
+            path.resolved = self.resolve_mounts(tid, dirfd, text, last_link)?;
+            if let Some(ResolvedPath { is_redirected: true, on_host, .. }) = &path.resolved {
+                path.for_supervisor.clone_from(on_host);
+            }
+        }
+        Ok(target)
+    }
+
+    /// Resolves the parts of a path that are virtual files.
+    fn locate_virtual(
         &mut self,
         tid: Tid,
         dirfd: Fd,
@@ -129,7 +154,7 @@ impl Supervisor {
         let start = match virtual_base.clone() {
             None if !has_special => None,
             None if is_absolute => Some(String::new()),
-            None => fs::read_link(base().for_supervisor).ok().and_then(|path| path.into_os_string().into_string().ok()),
+            None => self.target_in_node(&fd_link(tid, dirfd)),
             start => start,
         };
         if let (Some(start), Ok(text)) = (start, str::from_utf8(&given)) {
@@ -145,6 +170,7 @@ impl Supervisor {
                     for_supervisor: real.into(),
                     is_translated: true,
                     last_link,
+                    resolved: None,
                 }));
             }
         }
@@ -154,7 +180,7 @@ impl Supervisor {
             false => [base().for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
         };
         let for_supervisor = OsString::from_vec([&prefix[..], &given].concat()).into();
-        Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated: false, last_link }))
+        Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated: false, last_link, resolved: None }))
     }
 
     /// Returns the registers with which the kernel reaches a path.
@@ -242,8 +268,12 @@ impl Supervisor {
         if let Some(substitute) = self.substitutes.find(&file) {
             return matches!(substitute.file.content, Content::Directory(_)).then(|| substitute.file.path.clone());
         }
-        let is_special = file.is_dir() && rest.iter().any(|name| is_special(name.as_bytes()));
-        is_special.then(|| fs::read_link(link))?.ok()?.into_os_string().into_string().ok()
+        let is_special = rest.iter().any(|name| is_special(name.as_bytes()));
+        if file.is_dir() && is_special { self.target_in_node(link) } else { None }
+    }
+
+    fn target_in_node(&self, link: &str) -> Option<String> {
+        self.path_in_node(fs::read_link(link).ok()?).into_os_string().into_string().ok()
     }
 
     /// Returns `None` for a file of the host. A directory has its entries only if `is_listed`.

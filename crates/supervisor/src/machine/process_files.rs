@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use nix::libc;
+use splitbrain_container::SERVER_CAPABILITIES;
 
 use crate::abi::PAGE_BYTES;
 use crate::descriptors::open_fds;
@@ -52,11 +53,11 @@ const FILES: [(&str, Compute); 17] = [
     ("io", |_, _, _| IO.to_owned()),
     ("limits", |it, task, _| it.tasks[task.pid].limits.table()),
     ("loginuid", |_, _, _| u32::MAX.to_string()),
-    ("maps", |_, task, _| mappings(task).map(|(line, _)| line).collect()),
+    ("maps", |it, task, _| mappings(it, task).map(|(line, _)| line).collect()),
     ("mountinfo", |_, _, _| mountinfo()),
     ("mounts", |_, _, _| mounts()),
     ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
-    ("smaps", |_, task, _| mappings(task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
+    ("smaps", |it, task, _| mappings(it, task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
     ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_PAGES * PAGE_KIB))),
     ("stat", |it, task, real| it.stat_line(task, &read(real, "stat")).unwrap_or_default()),
     ("statm", |_, _, _| format!("{VIRTUAL_PAGES} {RESIDENT_PAGES} 0 0 0 {RESIDENT_PAGES} 0\n")),
@@ -198,7 +199,11 @@ impl Supervisor {
     fn status_line(&self, task: Task, line: &str) -> Option<String> {
         let (name, value) = line.split_once(":\t")?;
         let kib = |pages: u64| format!("{:>8} kB", pages * PAGE_KIB);
+        let (emulated_id, server_capabilities) = (self.emulated_id(), SERVER_CAPABILITIES.bits());
         let value = match name {
+            "Uid" | "Gid" if emulated_id.is_some() => format!("{0}\t{0}\t{0}\t{0}", emulated_id?),
+            "CapBnd" if self.namespaces.is_some() => format!("{server_capabilities:016x}"),
+            "CapPrm" | "CapEff" if emulated_id == Some(0) => format!("{server_capabilities:016x}"),
             "Groups" if self.user().is_some() => " ".to_owned(),
             "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
             "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
@@ -286,10 +291,10 @@ fn read(directory: &str, name: &str) -> String {
 }
 
 /// Returns the lines of `maps` without the host's device and inode numbers, and the size of each mapping in KiB.
-fn mappings(task: Task) -> impl Iterator<Item = (String, u64)> {
+fn mappings(supervisor: &Supervisor, task: Task) -> impl Iterator<Item = (String, u64)> {
     mappings_in(task.tid.as_pid(), &(0..u64::MAX)).into_iter().map(|mapping| {
         let Mapping { addresses, access, offset, inode, .. } = mapping;
-        let path = mapping.path.unwrap_or_default();
+        let path = supervisor.path_in_node(mapping.path.unwrap_or_default().into()).display().to_string();
         let name = path.rsplit('/').next().unwrap_or_default();
         let file = if inode == 0 { "00:00 0".to_owned() } else { format!("08:00 {}", number_of_name(name)) };
         let start = format!("{:08x}-{:08x} {access} {offset:08x} {file} ", addresses.start, addresses.end);

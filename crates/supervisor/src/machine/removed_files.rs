@@ -5,7 +5,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_disk::HostInode;
 use splitbrain_host::fixed_modes;
 use splitbrain_host::original_file::{Fingerprint, OriginalFile, REMOVED_FILES, removed_data_directory};
@@ -40,8 +39,7 @@ impl Supervisor {
     }
 
     fn copy_if_moved(&self, path: &Path, file: &Metadata) -> io::Result<()> {
-        let data = std::env::var_os(DATA_FOLDER).map(PathBuf::from);
-        let (Some(data), Some(nodes)) = (data, &self.inodes.directory_of_nodes) else { return Ok(()) };
+        let (Some(data), Some(nodes)) = (&self.data_directory, &self.inodes.directory_of_nodes) else { return Ok(()) };
         let was_renamed =
             !self.inodes.was_created(HostInode::of(file)) && file.created().ok() < data.metadata()?.created().ok();
         let originals = self.inodes.removed_originals.get(&file.len()).map_or(&[][..], Vec::as_slice);

@@ -1,14 +1,15 @@
-//! The user of a node whose script names one. A user namespace gives programs its ids.
+//! The user of a node whose script names one. A user namespace, or `namespaces/user.rs`, gives programs its ids.
 
 use std::env;
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
 use nix::libc;
 use splitbrain_container::{NodeUser, PRIVATE_DIRECTORIES};
 use splitbrain_disk::HostInode;
 
-use crate::machine::paths::HostPath;
+use crate::machine::paths::{HostPath, LastLink};
 use crate::state::Supervisor;
 
 impl Supervisor {
@@ -29,9 +30,11 @@ impl Supervisor {
         if file.mode() & libc::S_IWOTH != 0 || self.inodes.was_created(HostInode::of(&file)) {
             return false;
         }
-        let start = self.network().config.working_directory.as_ref().and_then(|path| fs::canonicalize(path).ok());
+        let in_node = |path: &Path| Some(self.path_in_node(fs::canonicalize(path).ok()?));
+        let start = self.network().config.working_directory.as_ref();
+        let start = start.and_then(|path| in_node(&self.path_on_host(path, LastLink::Follow)));
         let fixed = PRIVATE_DIRECTORIES.into_iter().chain(["/dev"]).map(Into::into);
         let mut own = fixed.chain(env::current_dir()).chain(start);
-        fs::canonicalize(&path.for_supervisor).is_ok_and(|path| !own.any(|directory| path.starts_with(directory)))
+        in_node(&path.for_supervisor).is_some_and(|path| !own.any(|directory| path.starts_with(directory)))
     }
 }

@@ -12,6 +12,7 @@ use splitbrain_core::ip::octets_of;
 use splitbrain_disk::HostInode;
 use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState};
 
+use crate::ids::Tid;
 use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_igmp, proc_igmp6, proc_ipv6_route, proc_route};
 use crate::state::Supervisor;
@@ -56,7 +57,10 @@ pub struct SocketRow {
 
 impl Supervisor {
     pub fn socket_table(&mut self, protocol: SocketProtocol, family: Family) -> Vec<SocketRow> {
-        let (sockets, uid) = (self.stack().summaries(protocol, family), rustix::process::geteuid().as_raw());
+        let (sockets, uid) = (
+            self.stack().summaries(protocol, family),
+            self.emulated_id().unwrap_or_else(|| rustix::process::geteuid().as_raw()),
+        );
         let row = |SocketSummary { id, state, ends, queues }| {
             let inode = self.network().tokens.get(id).map(|token| token.inode);
             SocketRow { state, ends, queues, uid, inode: inode.map_or(0, |inode| self.number_of_socket(inode) as u32) }
@@ -132,7 +136,11 @@ impl Supervisor {
     /// Returns the lines for the `AF_UNIX` sockets that processes have open, by inode number.
     fn unix_rows(&mut self) -> BTreeMap<u64, String> {
         let fds = self.tasks.all_fds();
-        fds.filter_map(|(tid, fd)| self.unix_row(&self.tasks[tid.as_pid()].dup_fd(fd)?.into())).collect()
+        let row = |(leader, fd): (Tid, _)| {
+            let dup = self.tasks[leader.as_pid()].threads.iter().find_map(|tid| self.dup_fd(*tid, fd))?;
+            self.unix_row(&dup.into())
+        };
+        fds.filter_map(row).collect()
     }
 
     fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
@@ -147,7 +155,10 @@ impl Supervisor {
         }
         let flags = if socket_acceptconn(socket).ok()? { ACCEPTS } else { 0 };
         let (kind, state) = (socket_type(socket).ok()?.as_raw(), STATES[usize::from(getpeername(socket).is_ok())]);
-        let name = listed_name(getsockname(socket).ok()?).map(|name| format!(" {name}")).unwrap_or_default();
+        let name = listed_name(getsockname(socket).ok()?).map_or_else(String::new, |real| {
+            let given = self.namespaces.as_ref().and_then(|it| it.socket_names.get(real.as_bytes()));
+            format!(" {}", String::from_utf8_lossy(given.map_or(real.as_bytes(), Vec::as_slice)))
+        });
         let inode = self.number_of_socket(HostInode::of(&socket.metadata().ok()?));
         Some((inode, format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode:5}{name}\n", 0)))
     }

@@ -40,7 +40,7 @@ mod fairness;
 mod idling;
 mod pacing;
 mod parking;
-mod probe;
+pub mod probe;
 pub mod running;
 mod runtimes;
 mod snapshot;

@@ -13,7 +13,7 @@ use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
 use crate::ids::Tid;
-use crate::registers::Registers;
+use crate::registers::{RED_ZONE, Registers};
 use crate::spin::cpython::without_bookkeeping;
 use crate::spin::pacing::QUICK_PROBE_AFTER;
 use crate::spin::snapshot::{Difference, MemorySnapshot, written_pages};
@@ -29,8 +29,6 @@ const MAX_STEPS_PER_HIT: usize = 10_000;
 /// The first two debug registers are for a probe.
 const SITE_REGISTER: usize = 2;
 const CONTROL_REGISTER: usize = 7;
-/// The bytes below the stack pointer that a function may use (System V ABI, section 3.2.2).
-pub const RED_ZONE: u64 = 128;
 /// How far below that the calls of CPython leave data behind.
 const DEAD_STACK_BYTES: u64 = 16 * 1024;
 

@@ -38,7 +38,9 @@ impl Supervisor {
         self.watchdog.on_resume(self.tasks[tid].pid, tid);
         let stop = match resume {
             // The thread executes no loop before it stops again.
-            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => self.await_stop_in_kernel(tid, resume).map(Some),
+            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => {
+                self.await_stop_in_kernel(tid, resume).map(Some)
+            }
             Resume::Continue | Resume::WithRegisters(_) | Resume::WithSignal(_) => self.await_stop_or_park(tid),
         };
         self.watchdog.on_stop();
@@ -72,7 +74,7 @@ impl Supervisor {
                 }
                 TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
                     let syscall = Registers::of(tid)?;
-                    if !self.handle_uncounted_isatty(tid, &syscall)? {
+                    if !self.handle_if_uncounted(tid, &syscall)? {
                         return Ok(Some(ThreadStop::Syscall(syscall)));
                     }
                     Sequel::Resume

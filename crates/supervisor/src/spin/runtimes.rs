@@ -11,9 +11,7 @@ use nix::libc;
 
 use crate::abi::{Address, NULL, Plain as _, encode_all};
 use crate::ids::Tid;
-use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::Registers;
-use crate::spin::probe::RED_ZONE;
 use crate::state::Supervisor;
 
 /// So many pointers fit into the scratch area, with the option.
@@ -43,9 +41,7 @@ impl Supervisor {
         if memory.read_string(argv[1], option.len() + 1).is_ok_and(|first| first == option.as_bytes()) {
             return None;
         }
-        let process = self.tasks.process_of(tid);
-        // The launcher has no scratch area, but a large stack.
-        let start = if process.has_execed() { process.scratch } else { syscall.0.rsp - RED_ZONE - VDSO_DATA_OFFSET };
+        let start = self.scratch(tid);
         argv.insert(1, start + ((argv.len() + 1) * POINTER_BYTES) as u64);
         let bytes = [&encode_all(&argv), option.as_bytes(), &[0]].concat();
         memory.write_bytes(start, &bytes).ok()?;

@@ -6,7 +6,7 @@
 
 use nix::libc;
 
-use crate::action::SyscallAction::{self, Block, Execute, PassThrough, Return, Throttle};
+use crate::action::SyscallAction::{self, Block, Execute, PassAs, PassThrough, Return, Throttle};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
@@ -55,7 +55,7 @@ impl Supervisor {
         let repeats_lookup = self.repeats_lookup(tid, syscall);
         let (now, state) = (self.clock.now(), &mut self.tasks[tid].spin.syscall_loop);
         match &action {
-            Return(_) | PassThrough if repeats_lookup => state.failures += 1,
+            Return(_) | PassThrough | PassAs(..) if repeats_lookup => state.failures += 1,
             Return(result) => match has_progressed(syscall.number(), *result) {
                 Some(false) => state.failures += 1,
                 Some(true) => *state = SyscallLoop::default(),
@@ -79,6 +79,13 @@ impl Supervisor {
         match action {
             Return(result) | Throttle { result, .. } => Throttle { until, result },
             PassThrough => Execute(*syscall, Box::new(move |_, result| Ok(Throttle { until, result }))),
+            PassAs(rewritten, after) => Execute(
+                rewritten,
+                Box::new(move |supervisor, result| {
+                    after(supervisor, result);
+                    Ok(Throttle { until, result })
+                }),
+            ),
             _ => Throttle { until, result: 0 },
         }
     }

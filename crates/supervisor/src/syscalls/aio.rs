@@ -44,7 +44,7 @@ pub fn io_setup(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         return Err(Errno::INVAL);
     }
     let process = supervisor.tasks.process_of(tid);
-    if !process.can_dup_fds() {
+    if !supervisor.can_dup_fds(tid) {
         return Err(Errno::NOSYS);
     }
     // libaio takes the id for the address of a ring, and makes the syscall if the magic number is not there.
@@ -121,7 +121,7 @@ impl Supervisor {
         address: Address,
     ) -> Result<(AioCompletion, Option<Nanoseconds>), Errno> {
         let request: Iocb = self.memory(tid).read(address)?;
-        let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
+        let dup = |fd| self.dup_fd(tid, Fd(fd)).map(File::from).ok_or(Errno::BADF);
         let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);
         let eventfd = if request.aio_flags & IOCB_FLAG_RESFD == 0 { None } else { Some(dup(request.aio_resfd)?) };
         let is_notifier =

@@ -19,7 +19,7 @@ use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
-use crate::machine::mounts::{Mount, RUN};
+use crate::machine::mounts::{Mount, PRIVATE, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::process::fdinfo_field;
@@ -54,7 +54,7 @@ impl DirectoryEntry {
 pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [fd, buffer, room, ..] = syscall.args();
     let file = supervisor.descriptor(tid, syscall.fd())?;
-    let dup = supervisor.tasks.process_of(tid).dup_fd(file.fd);
+    let dup = supervisor.tasks.process_of(tid).getfd(file.fd).ok();
     let from_proc = || fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok();
     let Some(mut offset) = dup.as_ref().map_or_else(from_proc, |dup| tell(dup).ok()) else { return Ok(PassThrough) };
     let known = if offset > 0 { file.listing.borrow().clone() } else { None };
@@ -73,11 +73,11 @@ pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
         return Ok(Return(0));
     }
     supervisor.memory(tid).write_bytes(buffer, &bytes)?;
-    if let Some(dup) = dup {
-        return seek(dup, SeekFrom::Start(offset)).map(|_| Return(bytes.len() as i64));
-    }
-    let seek = syscall.replaced_by(libc::SYS_lseek, [fd, offset, libc::SEEK_SET as u64, 0, 0, 0]);
-    on_success(seek, move |_, _| Ok(bytes.len() as i64))
+    match dup {
+        Some(dup) => seek(dup, SeekFrom::Start(offset))?,
+        None => supervisor.inject(tid)?.syscall(libc::SYS_lseek, &[fd, offset, libc::SEEK_SET as u64])?,
+    };
+    Ok(Return(bytes.len() as i64))
 }
 
 pub fn getcwd(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -125,21 +125,38 @@ impl Supervisor {
             fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
         entries.retain(|(name, _)| name != BYTECODE_CACHE || !self.hides_cache(&directory.join(name)));
         let own = fs::metadata(directory).ok()?;
-        if let Some((mount, path)) = self.inodes.mounts.private_root(&own) {
+        if let Some((mount, path)) = self.private_root(&own) {
             entries.retain(|(_, entry)| !self.is_from_host(mount, &path, entry));
         }
         entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let mut listing = vec![self.describe_entry(".".into(), &own)];
-        listing.extend(fs::metadata(directory.join("..")).map(|parent| self.describe_entry("..".into(), &parent)));
+        let in_node = self.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
+        let parent = self.through_mounts(in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
+        listing.extend(fs::metadata(parent).map(|parent| self.describe_entry("..".into(), &parent)));
         for (name, entry) in entries {
             // Some runtimes list the same directories for each module that they load.
             let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
             listing.extend(match self.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
                 Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
-                _ => entry.metadata().ok().map(|file| self.describe_entry(name, &file)),
+                _ => {
+                    let mounted = self.through_mounts(in_node.as_ref().map(|it| it.join(&name)).as_deref());
+                    let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
+                    file.map(|file| self.describe_entry(name, &file))
+                }
             });
         }
         Some(listing.into())
+    }
+
+    fn through_mounts(&self, in_node: Option<&Path>) -> Option<PathBuf> {
+        Some(self.namespaces.as_ref()?.paths.on_host(in_node?))
+    }
+
+    /// Returns the mount and its path without symlinks, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
+    fn private_root(&self, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
+        let mount = Some(self.inodes.mount_of(HostInode::of(directory))).filter(|mount| PRIVATE.contains(mount))?;
+        let path = fs::canonicalize(self.path_on_host(mount.path.as_ref(), LastLink::Follow)).ok()?;
+        (fs::metadata(&path).ok()?.ino() == directory.ino()).then(|| (mount, self.path_in_node(path)))
     }
 
     /// Returns whether an entry of a private directory is there only because the host has it. It can be opened,
@@ -147,7 +164,8 @@ impl Supervisor {
     /// when a runtime collects garbage.
     fn is_from_host(&mut self, mount: &Mount, directory: &Path, entry: &DirEntry) -> bool {
         if *mount != RUN {
-            return leads_to_machine(directory, entry);
+            let path = directory.join(entry.file_name());
+            return leads_to_machine(directory, entry) || self.through_mounts(Some(&path)) == Some(path);
         }
         // At each start, `/run` has only copies of the host's directories and links.
         let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();
@@ -183,9 +201,10 @@ impl Supervisor {
         let Ok(cache) = fs::canonicalize(cache) else { return false };
         let is_installed =
             |part: &OsStr| part.as_bytes().ends_with(b"-packages") || part.as_bytes().starts_with(b"python3");
-        let is_in_project = cache
+        let in_node = self.path_in_node(cache.clone());
+        let is_in_project = in_node
             .strip_prefix(PROJECT_FOLDER)
-            .or(cache.strip_prefix(&*PROJECT))
+            .or(in_node.strip_prefix(&*PROJECT))
             .is_ok_and(|below| !below.iter().any(is_installed));
         is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(HostInode::of(&cache)))
     }
@@ -194,7 +213,7 @@ impl Supervisor {
     pub fn number_working_directories(&mut self) {
         for (depth, directory) in PROJECT.ancestors().enumerate().filter(|(_, directory)| directory.parent().is_some())
         {
-            if let Ok(file) = fs::metadata(directory) {
+            if let Ok(file) = fs::metadata(self.path_on_host(directory, LastLink::Follow)) {
                 self.number_of(&file, || format!("/{depth}"));
             }
         }

@@ -25,7 +25,7 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         libc::SYS_symlinkat => PathArg { dirfd: Some(1), path: 2 },
         _ => PathArg::FIRST_AT,
     };
-    let PathTarget::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Keep)? else {
+    let PathTarget::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Entry)? else {
         return Err(Errno::EXIST);
     };
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
@@ -39,7 +39,7 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 /// `unlink`, `unlinkat` and `rmdir`.
 pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = if syscall.number() == libc::SYS_unlinkat { PathArg::FIRST_AT } else { PathArg::FIRST };
-    let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Keep)?;
+    let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Entry)?;
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
     if let Some(file) = &file {
@@ -66,9 +66,13 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
     let is_link = [libc::SYS_link, libc::SYS_linkat].contains(&number);
     let follows = number == libc::SYS_linkat && syscall.args()[4] as i32 & libc::AT_SYMLINK_FOLLOW != 0;
     let is_exchange = number == libc::SYS_renameat2 && syscall.args()[4] as u32 & libc::RENAME_EXCHANGE != 0;
-    let old =
-        supervisor.locate_for_change(tid, syscall, old_arg, if follows { LastLink::Follow } else { LastLink::Keep })?;
-    let new = supervisor.locate_for_change(tid, syscall, new_arg, LastLink::Keep)?;
+    let last_link = match (is_link, follows) {
+        (true, true) => LastLink::Follow,
+        (true, false) => LastLink::Keep,
+        (false, _) => LastLink::Entry,
+    };
+    let old = supervisor.locate_for_change(tid, syscall, old_arg, last_link)?;
+    let new = supervisor.locate_for_change(tid, syscall, new_arg, LastLink::Entry)?;
     let (file, replaced) = (old.metadata().ok(), new.metadata().ok());
     let parents = [if is_link { None } else { old.parent_metadata() }, new.parent_metadata()];
     let (from, to) = (&old.for_supervisor, &new.for_supervisor);
@@ -229,9 +233,11 @@ impl Supervisor {
 
     /// Notes that the kernel has created the file at a path.
     pub fn note_new_entry(&mut self, path: &HostPath) {
-        self.note_directories_changed(&[path.parent_metadata()]);
+        let parent = path.parent_metadata();
+        self.note_directories_changed(std::slice::from_ref(&parent));
         if let Ok(file) = &path.metadata() {
             self.note_created(HostInode::of(file));
+            self.inodes.inherit_mount(file, parent.as_ref());
         }
     }
 

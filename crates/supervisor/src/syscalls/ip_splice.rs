@@ -65,7 +65,7 @@ pub fn splice(
 impl Supervisor {
     fn send_file(&mut self, call: &SocketCall, from: &Descriptor, offset: Address, count: usize) -> Handled {
         let given: Option<i64> = self.memory(call.tid).read_optional(offset)?;
-        let mut file = File::from(self.tasks.process_of(call.tid).dup_fd(from.fd).ok_or(Errno::BADF)?);
+        let mut file = File::from(self.dup_fd(call.tid, from.fd).ok_or(Errno::BADF)?);
         let start = match given {
             _ if from.flags(call.tid) & OFlags::ACCMODE == OFlags::WRONLY => return Err(Errno::BADF),
             Some(start) => u64::try_from(start).map_err(|_| Errno::INVAL)?,

@@ -161,6 +161,9 @@ impl Supervisor {
 
     fn mask_ipc_status(&self, tid: Tid, status: Address, kind: IpcKind, object: IpcObject) -> Result<(), Errno> {
         let (memory, (times, pids)) = (self.memory(tid), kind.volatile_fields());
+        // It begins with the key, and with the uid and gid of the owner and of the creator.
+        memory.write(status, &self.ipc_key_in_node(memory.read(status)?))?;
+        self.translate_user_at(tid, status + 4, 4)?;
         memory.write(status + SEQUENCE_OFFSET, &0_u16)?;
         for time in times.iter().map(|offset| status + offset) {
             memory.write(time, &if memory.read::<u64>(time)? == 0 { 0 } else { object.date })?;
@@ -212,6 +215,8 @@ impl Supervisor {
             let row = rows.iter().find(|row| row.get(1) == Some(&object.real_id.to_string().as_str()))?;
             let fields = header.split_ascii_whitespace().zip(row).map(|(column, field)| match column {
                 "shmid" | "semid" | "msqid" => id.to_string(),
+                "key" => self.ipc_key_in_node(field.parse().unwrap_or(0)).to_string(),
+                "uid" | "gid" | "cuid" | "cgid" => self.emulated_id().map_or((*field).to_owned(), |id| id.to_string()),
                 "rss" | "swap" => "0".to_owned(),
                 _ if column.ends_with("pid") => self.translate_pid(field),
                 _ if column.ends_with("time") && *field != "0" => object.date.to_string(),

@@ -58,6 +58,9 @@ pub enum Class {
     Refuse(Errno),
     /// If `trap` stops it, `handler` decides. The stop counts as `cost` towards the end of the turn.
     Emulate { trap: Trap, handler: Handler, cost: u64 },
+    /// Like `Pass`, unless the namespaces are emulated. Then the handler may return a result, in a stop that does not
+    /// count.
+    Namespaced(Handler),
 }
 
 /// When an emulated syscall stops the program. Otherwise the kernel executes it.
@@ -83,7 +86,7 @@ pub struct Test {
 /// What the filter of a program may depend on.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Profile {
-    /// Whether the program is written in Go. The launcher finds that out.
+    /// Whether the program is written in Go.
     pub is_go: bool,
     /// Whether the node has a network.
     pub has_network: bool,
@@ -91,6 +94,10 @@ pub struct Profile {
     pub has_terminal: bool,
     /// Whether threads can be held, also before they use the standard streams.
     pub has_stalls: bool,
+    /// Whether the supervisor stands in for the node's namespaces.
+    pub emulates_namespaces: bool,
+    /// Whether the script has named a user other than root.
+    pub is_ordinary_user: bool,
     /// What the node's disk needs.
     pub disk: DiskStops,
 }
@@ -128,7 +135,7 @@ pub fn cost_of(number: i64) -> u64 {
 /// Runs the handler of a syscall.
 pub fn handle(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     match class_of(syscall.number()) {
-        Some(Class::Emulate { handler, .. }) => handler(supervisor, tid, syscall),
+        Some(Class::Emulate { handler, .. } | Class::Namespaced(handler)) => handler(supervisor, tid, syscall),
         // A seccomp filter of the program itself has asked for the stop.
         Some(Class::Pass | Class::Skip | Class::Refuse(_)) => Ok(SyscallAction::PassThrough),
         None => {

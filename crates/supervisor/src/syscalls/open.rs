@@ -17,6 +17,7 @@ use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
+use crate::namespaces::path_map::MAX_SYMLINKS;
 use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -26,8 +27,6 @@ use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
-/// How many symbolic links Linux follows in one path.
-const MAX_SYMLINKS: usize = 40;
 
 /// `open`, `openat` and `creat`.
 pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -85,7 +84,7 @@ fn open_host_file(
     flags: OFlags,
 ) -> Option<Handled> {
     if flags.contains(OFlags::TMPFILE) {
-        return Some(note_anonymous_file(open, tid));
+        return Some(note_anonymous_file(open, tid, path.metadata().ok()));
     }
     if flags.intersects(OFlags::PATH | OFlags::DIRECTORY) {
         return None;
@@ -204,13 +203,14 @@ fn has_had_writer(reader: &OwnedFd) -> bool {
 }
 
 pub fn memfd_create(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    note_anonymous_file(*syscall, tid)
+    note_anonymous_file(*syscall, tid, None)
 }
 
-fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
+fn note_anonymous_file(create: Registers, tid: Tid, directory: Option<Metadata>) -> Handled {
     on_success(create, move |supervisor, fd| {
         if let Ok(file) = fs::metadata(fd_link(tid, Fd(fd as i32))) {
             supervisor.note_created(HostInode::of(&file));
+            supervisor.inodes.inherit_mount(&file, directory.as_ref());
             supervisor.note_unnamed_file(&file);
             if create.number() != libc::SYS_memfd_create {
                 supervisor.follow_if_outside(fd_link(tid, Fd(fd as i32)).as_ref(), OFlags::empty());

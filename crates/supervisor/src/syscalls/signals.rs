@@ -255,6 +255,12 @@ impl Supervisor {
                 let [signal, _, code, pid] = <[i32; 4]>::decode(info);
                 let pid =
                     if has_real_pid(signal, code) { supervisor.tasks.virtual_pid(Pid::from_raw(pid)).0 } else { pid };
+                if let Some(id) = supervisor.emulated_id()
+                    && pid != 0
+                {
+                    info[offset_of!(libc::signalfd_siginfo, ssi_uid)..][..size_of::<u32>()]
+                        .copy_from_slice(&id.to_le_bytes());
+                }
                 info[offset_of!(libc::signalfd_siginfo, ssi_pid)..][..size_of::<i32>()]
                     .copy_from_slice(&pid.to_le_bytes());
                 // The real CPU times of a child.
@@ -408,6 +414,7 @@ impl Supervisor {
         let sender = Pid::from_raw(info.si_pid);
         if has_real_pid(info.si_signo, info.si_code) {
             memory.write(field_address!(address, SiginfoHead, si_pid), &self.tasks.virtual_pid(sender).0)?;
+            self.translate_user_at(tid, field_address!(address, Siginfo, si_uid), usize::from(info.si_pid != 0))?;
         }
         Ok(sender)
     }

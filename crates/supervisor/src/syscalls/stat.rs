@@ -151,7 +151,11 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
 }
 
 /// `setuid` and its kin, and `chroot`.
-pub fn change_view(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
+pub fn change_view(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if syscall.number() == libc::SYS_chroot && supervisor.namespaces.is_some() {
+        // A path is redirected once it has been looked up.
+        supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)?;
+    }
     supervisor.tasks.process_of_mut(tid).has_own_view = true;
     Ok(PassThrough)
 }
@@ -170,7 +174,7 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     };
     let mount = path.metadata().map_or(&ROOT, |file| match supervisor.substitutes.find(&file) {
         Some(substitute) => Mount::of_path(&substitute.file.path),
-        None => supervisor.inodes.mounts.of_device(file.dev()),
+        None => supervisor.inodes.mount_of(HostInode::of(&file)),
     });
     let mut status = mount.statfs();
     if supervisor.disk.as_ref().is_some_and(|disk| disk.is_full_at(&path.for_supervisor)) {
@@ -246,7 +250,7 @@ impl Supervisor {
         }
         // The times depend on the name under which the file gets its number.
         let (number, owner) = (self.number_of(file, name), self.owner_of(file));
-        let (times, mount) = (self.read_file_times(file), self.inodes.mounts.of_device(file.dev()));
+        let (times, mount) = (self.read_file_times(file), self.inodes.mount_of(HostInode::of(file)));
         // What a directory reports depends on the file system. One link means that the count is unknown.
         let (size, links) = if file.is_dir() { (PAGE_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
         FileStatus {
@@ -312,12 +316,13 @@ impl Supervisor {
         let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
         let real =
             id.and_then(|id| fs::metadata(format!("/proc/{}", self.tasks.real_pid(crate::ids::VirtualPid(id))?)).ok());
-        real.map_or([0, 0], |directory| [directory.uid(), directory.gid()])
+        real.map_or([0, 0], |it| self.emulated_id().map_or([it.uid(), it.gid()], |id| [id; 2]))
     }
 
     /// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
     fn read_proc_link(&mut self, link: &Path) -> Result<Vec<u8>, Errno> {
         let target = fs::read_link(link).map_err(errno_of)?;
+        let target = if link.starts_with("/proc") { self.path_in_node(target) } else { target };
         let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
         let is_this_file =
             |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));

@@ -5,9 +5,10 @@ use rustix::io::Errno;
 
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::go_runtime::NETPOLL_EVENTS;
+use crate::namespaces;
 use crate::registers::TRAP_MARK;
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
-use crate::syscalls::Class::{self, Pass, Refuse, Skip};
+use crate::syscalls::Class::{self, Namespaced, Pass, Refuse, Skip};
 use crate::syscalls::{
     DiskStops, Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, file_syncs, futex,
     ipc, open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
@@ -205,7 +206,8 @@ table! {
     (&[SYS_fcntl], Class::Emulate { trap: Trap::If(FCNTL_RULES), handler: fcntl::fcntl, cost: FILE_STOP_COST }),
     (&[SYS_ioctl], Class::Emulate { trap: IOCTL_TRAP, handler: fcntl::ioctl, cost: STOP_COST }),
     (&[SYS_dup, SYS_pipe, SYS_pipe2, SYS_eventfd, SYS_eventfd2], Pass),
-    (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch], Pass),
+    (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_rm_watch], Pass),
+    (&[SYS_inotify_add_watch], Namespaced(namespaces::files::inotify_add_watch)),
 
     // Files.
     (&[SYS_open, SYS_openat, SYS_creat], stop(open::open)),
@@ -244,7 +246,8 @@ table! {
     (&[SYS_msgsnd, SYS_msgrcv], stop(ipc::message)),
     (&[SYS_mq_timedsend, SYS_mq_timedreceive], stop(ipc::mq_timed)),
     (&[SYS_mq_notify], stop(ipc::mq_notify)),
-    (&[SYS_shmdt, SYS_mq_open, SYS_mq_unlink, SYS_mq_getsetattr], Pass),
+    (&[SYS_mq_open, SYS_mq_unlink], Namespaced(namespaces::ipc::named_queue)),
+    (&[SYS_shmdt, SYS_mq_getsetattr], Pass),
 
     // Memory. The machine has no swap, so locking changes nothing.
     (&[SYS_mmap], stop_if(MMAP_RULES, system::mmap)),
@@ -296,11 +299,11 @@ table! {
     (&[SYS_ioprio_get, SYS_ioprio_set], Skip),
     (&[SYS_sched_get_priority_max, SYS_sched_get_priority_min], Pass),
 
-    // The user is the one who runs the master, like the owner of the program's files.
-    (&[SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid], Pass),
+    // The user is the one who runs the master, unless the script names one.
+    (&[SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid], Namespaced(namespaces::user::ids)),
     (&[SYS_getgroups], stop(system::getgroups)),
     (&[SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setfsuid, SYS_chroot], file_stop(stat::change_view)),
-    (&[SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setfsgid, SYS_setgroups], Pass),
+    (&[SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setfsgid, SYS_setgroups], Namespaced(namespaces::user::ids)),
 
     // These would inspect or change the host.
     (&[

@@ -143,7 +143,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let new = supervisor.memory(tid).read(new)?;
     let id = supervisor.timerfd(tid, syscall.fd())?;
     let Some(eventfd) = supervisor.descriptor(tid, syscall.fd())?.dup.clone() else {
-        return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
+        return Ok(Unsupported("timerfd in an undumpable process"));
     };
     let absolute = (flags & libc::TFD_TIMER_ABSTIME as u64 != 0).then_some(supervisor.timers.timerfd_clocks[&id]);
     let on_clock_jump = match absolute.is_some_and(ClockId::is_realtime) {

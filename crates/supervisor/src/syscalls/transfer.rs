@@ -135,7 +135,7 @@ impl Supervisor {
             return None;
         }
         let total = Iovec::total_length(&self.buffers_of(tid, syscall)?);
-        let is_blocking = !self.descriptor(tid, syscall.fd()).ok()?.flags(tid).contains(OFlags::NONBLOCK);
+        let is_blocking = !self.examine(tid, syscall.fd()).ok()?.flags(tid).contains(OFlags::NONBLOCK);
         u64::try_from(syscall.result()).ok().filter(|written| is_blocking && (1..total).contains(written))
     }
 }

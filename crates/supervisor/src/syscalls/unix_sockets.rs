@@ -17,13 +17,14 @@ use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid, VirtualPid};
 use crate::machine::paths::{LastLink, PathTarget};
 use crate::memory::UserMemory;
+use crate::namespaces::user::host_ids;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::transfer::{Nonblocking, is_accept};
 use crate::wait::{Channel, WaitReason};
 
-const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
-const MAX_ADDRESS_BYTES: usize = size_of::<libc::sockaddr_un>();
+pub const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
+pub const MAX_ADDRESS_BYTES: usize = size_of::<libc::sockaddr_un>();
 const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
 /// How many control messages of one `msghdr` are searched for credentials.
 const MAX_CONTROL_MESSAGES: usize = 64;
@@ -41,7 +42,7 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         libc::SYS_getsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PEERCRED) => {
             on_success(*syscall, move |supervisor, result| match supervisor.memory(tid).read::<u32>(length)? as usize {
                 length if length < size_of::<i32>() => Ok(result),
-                _ => supervisor.translate_id_at(tid, value).map(|()| result),
+                length => supervisor.translate_credentials(tid, value, length).map(|()| result),
             })
         }
         _ => Ok(PassThrough),
@@ -165,8 +166,8 @@ pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handle
         return Ok(PassThrough);
     }
     on_success(*syscall, move |supervisor, result| {
-        if let Some(pid) = message.and_then(|message| supervisor.find_credentials(tid, message)) {
-            supervisor.translate_id_at(tid, pid)?;
+        if let Some((address, length)) = message.and_then(|message| supervisor.find_credentials(tid, message)) {
+            supervisor.translate_credentials(tid, address, length)?;
         }
         let connection = if is_accept { supervisor.descriptor(tid, Fd(result as i32))? } else { file };
         match buffer.zip(peer_of(&connection).and_then(without_prefix)) {
@@ -176,8 +177,8 @@ pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handle
     })
 }
 
-/// Where a read or accept reports the address of the peer.
-struct AddressBuffer {
+/// Where a syscall reports the address of a socket.
+pub struct AddressBuffer {
     address: Address,
     length: Address,
     /// What `length` pointed to before the syscall.
@@ -186,11 +187,11 @@ struct AddressBuffer {
 
 impl AddressBuffer {
     /// Returns `None` if the program wants no address, or if its names have no prefix.
-    fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
+    pub fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
         supervisor.network.as_ref()?;
         let (memory, [_, second, third, _, fifth, sixth]) = (supervisor.memory(tid), syscall.args());
         let (address, length) = match syscall.number() {
-            libc::SYS_accept | libc::SYS_accept4 => (second, third),
+            libc::SYS_accept | libc::SYS_accept4 | libc::SYS_getsockname | libc::SYS_getpeername => (second, third),
             libc::SYS_recvfrom => (fifth, sixth),
             libc::SYS_recvmsg => {
                 (memory.read::<Msghdr>(second).ok()?.msg_name, field_address!(second, Msghdr, msg_namelen))
@@ -201,29 +202,46 @@ impl AddressBuffer {
         Some(Self { address, length, room })
     }
 
-    /// Replaces the address that the kernel has reported, if any, by a shorter one.
-    fn overwrite(&self, memory: UserMemory<'_>, shown: &[u8]) -> Result<(), Errno> {
+    /// Returns as much of the reported address as has fitted, and its full length.
+    pub fn read(&self, memory: UserMemory<'_>) -> Result<(Vec<u8>, usize), Errno> {
+        let length = memory.read::<u32>(self.length)? as usize;
+        Ok((memory.read_bytes(self.address, length.min(self.room))?, length))
+    }
+
+    /// Replaces the address that the kernel has reported, if any.
+    pub fn overwrite(&self, memory: UserMemory<'_>, shown: &[u8]) -> Result<(), Errno> {
         let (real_length, mut bytes) = (memory.read::<u32>(self.length)? as usize, shown.to_vec());
-        bytes.resize(real_length.min(self.room), 0);
+        if real_length == 0 {
+            return Ok(());
+        }
+        bytes.resize(real_length.max(shown.len()).min(self.room), 0);
         memory.write_bytes(self.address, &bytes)?;
-        memory.write(self.length, &(shown.len().min(real_length) as u32))
+        memory.write(self.length, &(shown.len() as u32))
     }
 }
 
 impl Supervisor {
-    /// Executes a `sendmsg` with the real pid in its credentials. Returns `None` if it passes none.
+    /// Translates the first `length` bytes of a `struct ucred`: a pid, a uid and a gid.
+    fn translate_credentials(&self, tid: Tid, address: Address, length: usize) -> Result<(), Errno> {
+        self.translate_id_at(tid, address)?;
+        self.translate_user_at(tid, address + 4, (length / 4).clamp(1, 3) - 1)
+    }
+
+    /// Executes a `sendmsg` with the real ids in its credentials. Returns `None` if it passes none.
     pub fn send_credentials(&self, tid: Tid, syscall: &Registers) -> Option<Handled> {
-        let address = self.find_credentials(tid, syscall.args()[1])?;
-        let virtual_pid = VirtualPid(self.memory(tid).read(address).ok()?);
-        self.tasks.process_of(tid).memory.poke(address, &self.tasks.real_pid(virtual_pid)?.as_raw());
+        let (address, _) = self.find_credentials(tid, syscall.args()[1])?;
+        let given @ [pid, ids @ ..]: [u32; 3] = self.memory(tid).read(address).ok()?;
+        let pid = self.tasks.real_pid(VirtualPid(pid.cast_signed()))?.as_raw().cast_unsigned();
+        let [uid, gid] = if self.emulated_id().is_some_and(|id| ids == [id; 2]) { host_ids() } else { ids };
+        self.tasks.process_of(tid).memory.poke(address, &[pid, uid, gid]);
         Some(execute(*syscall, move |supervisor, _| {
-            supervisor.tasks.process_of(tid).memory.poke(address, &virtual_pid.0);
+            supervisor.tasks.process_of(tid).memory.poke(address, &given);
             Ok(PassThrough)
         }))
     }
 
-    /// Returns the address of the pid in the `SCM_CREDENTIALS` of a `msghdr`.
-    fn find_credentials(&self, tid: Tid, message: Address) -> Option<Address> {
+    /// Returns the address and the length of the `SCM_CREDENTIALS` of a `msghdr`.
+    fn find_credentials(&self, tid: Tid, message: Address) -> Option<(Address, usize)> {
         const HEADER_BYTES: u64 = size_of::<Cmsghdr>() as u64;
         let Msghdr { msg_control, msg_controllen, .. } = self.memory(tid).read(message).ok()?;
         let mut offset = 0_u64;
@@ -232,7 +250,7 @@ impl Supervisor {
                 .then_some(msg_control.wrapping_add(offset))?;
             let Cmsghdr { cmsg_len, cmsg_level, cmsg_type } = self.memory(tid).read(address).ok()?;
             if (cmsg_level, cmsg_type) == (libc::SOL_SOCKET, libc::SCM_CREDENTIALS) {
-                return Some(address + HEADER_BYTES);
+                return Some((address + HEADER_BYTES, cmsg_len.saturating_sub(HEADER_BYTES) as usize));
             }
             offset = offset.checked_add(cmsg_len.checked_next_multiple_of(size_of::<u64>() as u64)?)?;
         }

@@ -292,6 +292,10 @@ impl SimulatedCluster {
             Some(interrupted) => return interrupted,
             None => {}
         }
+        if let ProtocolError::NoSupervisor(why) = error {
+            let attempt = format!("run {name} in virtual time");
+            return SystemError { attempt, source: std::io::Error::other(why) }.into();
+        }
         let host = self.host(name);
         if let Some(full) = host.and_then(|host| host.process()?.full_disk()) {
             return full.into();

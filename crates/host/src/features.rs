@@ -1,0 +1,209 @@
+//! What this host allows, what follows if it does not, and the remedy.
+//!
+//! Each feature is probed at most once by a process, when it is first needed. A probe does the real thing, because
+//! seccomp profiles and security modules cannot be queried. It runs in a child, `master node probe NUMBER`.
+
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+
+use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::process::geteuid;
+use splitbrain_core::base::log_target::PROCESSES;
+
+/// The setting by which AppArmor takes the capabilities in new namespaces from ordinary users.
+const APPARMOR_RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
+/// The setting by which Yama limits ptrace. Up to 1, a process may trace its children.
+const PTRACE_SCOPE: &str = "kernel.yama.ptrace_scope";
+
+/// For each feature that has been probed, why the host lacks it.
+static REFUSALS: [OnceLock<Option<String>>; HostFeature::ALL.len()] =
+    [const { OnceLock::new() }; HostFeature::ALL.len()];
+
+/// Something that only some hosts allow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HostFeature {
+    /// The supervisor can trace a program.
+    Ptrace,
+    /// Address randomization can be turned off.
+    FixedAddresses,
+    /// Hardware breakpoints can be set.
+    Breakpoints,
+    /// The CPU can trap `cpuid`.
+    CpuidFaulting,
+    /// A node can have private directories in a mount namespace.
+    Mounts,
+    /// Such a node can also have a user namespace.
+    UserNamespaces,
+    /// A node can have a network namespace with a TUN device.
+    NetworkDevices,
+    /// The sandbox of `master grade` can have its namespaces.
+    Sandbox,
+    /// Files in the temporary directory can be executed.
+    ExecutableTmp,
+}
+
+impl HostFeature {
+    /// All features, by their numbers.
+    pub const ALL: [Self; 9] = [
+        Self::Ptrace,
+        Self::FixedAddresses,
+        Self::Breakpoints,
+        Self::CpuidFaulting,
+        Self::Mounts,
+        Self::UserNamespaces,
+        Self::NetworkDevices,
+        Self::Sandbox,
+        Self::ExecutableTmp,
+    ];
+
+    /// Returns why this host lacks the feature, or `None` if it has it. `master` is the path of that program.
+    #[must_use]
+    pub fn refusal(self, master: &Path) -> Option<&'static str> {
+        REFUSALS[self as usize].get_or_init(|| self.probe(master)).as_deref()
+    }
+
+    fn probe(self, master: &Path) -> Option<String> {
+        let mut command = Command::new(master);
+        command.args(["node", "--parent", &std::process::id().to_string(), "probe", &(self as usize).to_string()]);
+        // A signal from the terminal must not make a probe fail.
+        let reason = match command.process_group(0).stderr(Stdio::null()).output() {
+            Ok(output) if output.status.success() => return None,
+            Ok(output) if output.stdout.is_empty() => format!("the probe ended with {}", output.status),
+            Ok(output) => String::from_utf8_lossy(&output.stdout).trim().to_owned(),
+            Err(error) => format!("could not start a probe: {error}"),
+        };
+        log::info!(target: PROCESSES, "this host lacks {self:?}: {reason}");
+        Some(reason)
+    }
+
+    /// Returns the cause, the consequence and the remedy in one sentence, if this host lacks the feature.
+    #[must_use]
+    pub fn explanation(self, master: &Path) -> Option<String> {
+        Some(format!("{}, so {}; {}", self.refusal(master)?, self.consequence(), self.remedy()))
+    }
+
+    /// Returns what the feature gives a user.
+    #[must_use]
+    pub fn purpose(self) -> &'static str {
+        match self {
+            Self::Ptrace => "virtual time for any program",
+            Self::FixedAddresses => "the same memory addresses in every run",
+            Self::Breakpoints => "repeatable spin loops",
+            Self::CpuidFaulting => "hiding the CPU's random number generator",
+            Self::Mounts => "private directories for each node",
+            Self::UserNamespaces => "the `run` option `user`",
+            Self::NetworkDevices => "programs with sockets in real time",
+            Self::Sandbox => "the sandbox of `master grade`",
+            Self::ExecutableTmp => "programs in the temporary directory",
+        }
+    }
+
+    /// Returns whether the supervisor provides the feature where the host lacks it.
+    #[must_use]
+    pub fn can_be_emulated(self) -> bool {
+        matches!(self, Self::Mounts | Self::UserNamespaces)
+    }
+
+    /// Returns what happens without the feature.
+    #[must_use]
+    pub fn consequence(self) -> &'static str {
+        match self {
+            Self::Ptrace => "only lockstep programs, and Maelstrom programs in Python or Node.js, run in virtual time",
+            Self::FixedAddresses => "a program whose behavior depends on memory addresses may not repeat",
+            Self::Breakpoints => "a program that waits in a loop without a syscall may not repeat",
+            Self::CpuidFaulting => "a program that uses `rdrand` or `rdseed` may not repeat",
+            Self::Mounts | Self::UserNamespaces => "this needs ptrace",
+            Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
+            Self::Sandbox => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
+            Self::ExecutableTmp => "a node cannot execute the files in its copy of the project",
+        }
+    }
+
+    /// Returns what gives this host the feature.
+    #[must_use]
+    pub fn remedy(self) -> String {
+        self.remedy_for(HostSettings::read())
+    }
+
+    fn remedy_for(self, host: HostSettings) -> String {
+        const UNCONFINED: &str = "in a container, use `docker run --security-opt seccomp=unconfined`";
+        let sysctl = |setting, value| format!("`sudo sysctl -w {setting}={value}` allows it until the next reboot");
+        match self {
+            Self::Ptrace | Self::Breakpoints if !cfg!(target_arch = "x86_64") => "use Linux on x86-64".to_owned(),
+            Self::Ptrace if host.ptrace_scope == 2 => sysctl(PTRACE_SCOPE, 1),
+            Self::Ptrace if host.ptrace_scope > 2 => format!("set {PTRACE_SCOPE} to 1 in /etc/sysctl.d, and reboot"),
+            Self::Ptrace => "run outside of debuggers and CPU emulators, and in a container use `docker run --cap-add \
+                             SYS_PTRACE`"
+                .to_owned(),
+            Self::FixedAddresses => UNCONFINED.to_owned(),
+            Self::Breakpoints => "use a host that allows ptrace and has debug registers".to_owned(),
+            Self::CpuidFaulting => "use a CPU with the flag `cpuid_fault` in /proc/cpuinfo".to_owned(),
+            Self::ExecutableTmp => "set TMPDIR to a directory that is not mounted with `noexec`".to_owned(),
+            _ if host.is_confined => "in a container, use `docker run --privileged`".to_owned(),
+            _ if host.restricts_namespaces => sysctl(APPARMOR_RESTRICTION, 0),
+            Self::NetworkDevices => {
+                "this requires root, or unprivileged user namespaces and access to /dev/net/tun".to_owned()
+            }
+            Self::Mounts | Self::UserNamespaces | Self::Sandbox => {
+                "this requires root, or unprivileged user namespaces".to_owned()
+            }
+        }
+    }
+}
+
+/// Returns whether a directory is on a mount whose files cannot be executed.
+#[must_use]
+pub fn is_noexec(directory: &Path) -> bool {
+    statvfs(directory).is_ok_and(|mount| mount.f_flag.contains(StatVfsMountFlags::NOEXEC))
+}
+
+/// What tells which remedy fits.
+#[derive(Clone, Copy, Debug, Default)]
+struct HostSettings {
+    /// Whether a refusal most likely comes from a container.
+    is_confined: bool,
+    restricts_namespaces: bool,
+    ptrace_scope: u8,
+}
+
+impl HostSettings {
+    fn read() -> Self {
+        let sysctl = |name: &str| {
+            let text = fs::read_to_string(Path::new("/proc/sys").join(name.replace('.', "/")));
+            text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
+        };
+        let has_filter = fs::read_to_string("/proc/self/status").is_ok_and(|status| status.contains("Seccomp:\t2"));
+        Self {
+            is_confined: has_filter || geteuid().is_root(),
+            restricts_namespaces: sysctl(APPARMOR_RESTRICTION) == 1,
+            ptrace_scope: sysctl(PTRACE_SCOPE),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_number_of_a_feature_is_its_index() {
+        assert!(HostFeature::ALL.iter().enumerate().all(|(index, feature)| *feature as usize == index));
+    }
+
+    #[test]
+    fn the_remedy_for_namespaces_depends_on_what_refuses_them() {
+        let ubuntu = HostSettings { restricts_namespaces: true, ..HostSettings::default() };
+        for (host, part) in [
+            (HostSettings { is_confined: true, ..ubuntu }, "`docker run --privileged`"),
+            (ubuntu, "`sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`"),
+            (HostSettings::default(), "this requires root"),
+        ] {
+            for feature in [HostFeature::NetworkDevices, HostFeature::Sandbox] {
+                assert!(feature.remedy_for(host).contains(part), "{host:?}: {}", feature.remedy_for(host));
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Makes a stopped thread execute syscalls for the supervisor, and then restores its stop.
+//!
+//! The thread runs none of its own code and handles no signal meanwhile, and no stop counts towards its turn.
+//!
+//! Deliberately missing: a way around a seccomp filter that the program has installed itself.
+
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::signal::{self, kill};
+use rustix::io::Errno;
+use splitbrain_sys::ptrace::{set_sigmask, sigmask, stop_thread};
+
+use crate::abi::{Address, NULL};
+use crate::ids::{Pid, Tid};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::tracing::{Signal, WaitStatus, wait_for};
+
+/// The `si_code` of the stop at the entry of a syscall, and of that at its exit.
+const ENTRY_CODE: i32 = libc::SIGTRAP | libc::PTRACE_EVENT_SECCOMP << 8;
+const EXIT_CODE: i32 = libc::SIGTRAP | 0x80;
+
+/// A thread that works for the supervisor until this is dropped.
+pub struct Injection {
+    pid: Pid,
+    tid: Tid,
+    /// The address of a `syscall` instruction.
+    instruction: Address,
+    saved_registers: Registers,
+    saved_mask: u64,
+    was_at_entry: bool,
+    is_at_entry: bool,
+    /// The `si_code` of each `SIGSTOP` that was pending. This signal cannot be blocked, so it is sent again.
+    taken_stops: Vec<i32>,
+}
+
+impl Supervisor {
+    /// Takes over a thread. Fails with `ESRCH` unless it has stopped at the entry or exit of a syscall.
+    pub fn inject(&self, tid: Tid) -> Result<Injection, Errno> {
+        let thread = self.tasks.thread(tid).ok_or(Errno::SRCH)?;
+        let code = ptrace::getsiginfo(tid.as_pid()).or(Err(Errno::SRCH))?.si_code;
+        let saved_registers = Registers::of(tid).or(Err(Errno::SRCH))?;
+        let instruction = match saved_registers.number() {
+            0.. => saved_registers.rewound().0.rip,
+            _ => thread.last_syscall_address,
+        };
+        if ![ENTRY_CODE, EXIT_CODE].contains(&code) || instruction == NULL {
+            return Err(Errno::SRCH);
+        }
+        let saved_mask = sigmask(tid.as_pid()).or(Err(Errno::SRCH))?;
+        set_sigmask(tid.as_pid(), u64::MAX).or(Err(Errno::SRCH))?;
+        Ok(Injection {
+            pid: thread.pid,
+            tid,
+            instruction,
+            saved_registers,
+            saved_mask,
+            was_at_entry: code == ENTRY_CODE,
+            is_at_entry: code == ENTRY_CODE,
+            taken_stops: Vec::new(),
+        })
+    }
+}
+
+impl Injection {
+    /// Executes a syscall, which must not block. Missing arguments are 0.
+    pub fn syscall(&mut self, number: i64, args: &[u64]) -> Result<u64, Errno> {
+        match self.execute(number, std::array::from_fn(|index| args.get(index).copied().unwrap_or(0))) {
+            Some(error @ -4095..0) => Err(Errno::from_raw_os_error(-error as i32)),
+            Some(result) => Ok(result.cast_unsigned()),
+            None => Err(Errno::SRCH),
+        }
+    }
+
+    /// Like the functions below, returns `None` if the thread has been killed.
+    fn execute(&mut self, number: i64, args: [u64; 6]) -> Option<i64> {
+        self.go_to_entry()?;
+        self.saved_registers.replaced_by(number, args).store(self.tid).ok()?;
+        ptrace::syscall(self.tid.as_pid(), None).ok()?;
+        self.is_at_entry = false;
+        let WaitStatus::PtraceSyscall(_) = wait_for(Some(self.tid)).ok()? else { return None };
+        Some(Registers::of(self.tid).ok()?.result())
+    }
+
+    /// Stops the thread at a `getpid`. The filter always traps that, and any other syscall can replace it.
+    fn go_to_entry(&mut self) -> Option<()> {
+        while !self.is_at_entry {
+            self.saved_registers.about_to_call(libc::SYS_getpid, self.instruction).store(self.tid).ok()?;
+            ptrace::cont(self.tid.as_pid(), None).ok()?;
+            match wait_for(Some(self.tid)).ok()? {
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) => self.is_at_entry = true,
+                WaitStatus::Stopped(_, Signal::SIGSTOP) => {
+                    self.taken_stops.extend(ptrace::getsiginfo(self.tid.as_pid()).map(|info| info.si_code));
+                }
+                _ => return None,
+            }
+        }
+        Some(())
+    }
+
+    fn restore(&mut self) -> Option<()> {
+        if self.was_at_entry {
+            self.go_to_entry()?;
+        }
+        self.saved_registers.store(self.tid).ok()?;
+        set_sigmask(self.tid.as_pid(), self.saved_mask).ok()?;
+        for code in &self.taken_stops {
+            match *code {
+                libc::SI_TKILL => stop_thread(self.pid, self.tid.as_pid()).ok()?,
+                _ => kill(self.tid.as_pid(), signal::SIGSTOP).ok()?,
+            }
+        }
+        Some(())
+    }
+}
+
+impl Drop for Injection {
+    fn drop(&mut self) {
+        // The next ptrace request reports a thread that has been killed.
+        self.restore();
+    }
+}

@@ -1,0 +1,141 @@
+//! Executes a program by the host's path, without showing it that path.
+//!
+//! The kernel would pass it to the interpreter of a script, and derive the name of the process and `AT_EXECFN` from it.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use nix::libc;
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
+
+use crate::abi::{Address, NULL, encode_all};
+use crate::ids::{Fd, Pid, Tid};
+use crate::memory::{AddressSpace, UserMemory};
+use crate::namespaces::path_map::LastLink;
+use crate::namespaces::staging::KernelCall;
+use crate::namespaces::state::PathArgument;
+use crate::state::Supervisor;
+
+/// The kernel's limits: how much of a script it reads, and how many scripts may be each other's interpreters.
+const HEAD_BYTES: u64 = 256;
+const MAX_SCRIPTS: usize = 5;
+/// More pointers than fit into the kernel's limit for arguments.
+const MAX_ARGUMENTS: u64 = 1 << 20;
+
+/// `execve` and `execveat`.
+pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathArgument]) -> Result<(), Errno> {
+    let [PathArgument { index, given, resolved }] = paths else { return Ok(()) };
+    let (tid, dirfd) = (call.tid, if *index == 0 { Fd::CWD } else { call.registers.fd() });
+    let name = match dirfd == Fd::CWD || given.starts_with(b"/") {
+        true => given.clone(),
+        false => [format!("/dev/fd/{dirfd}/").as_bytes(), given].concat(),
+    };
+    // For a script, these words replace the first argument.
+    let (mut words, mut program, mut is_redirected) = (vec![name.clone()], resolved.clone(), resolved.is_redirected);
+    for depth in 0.. {
+        let Some(line) = interpreter_line(&program.on_host) else { break };
+        if depth == MAX_SCRIPTS {
+            return Err(Errno::LOOP);
+        }
+        program = supervisor.resolve_mounts(tid, Fd::CWD, &line[0], LastLink::Follow)?.ok_or(Errno::NOENT)?;
+        is_redirected |= program.is_redirected;
+        words.splice(..0, line);
+    }
+    if program.on_host.is_file() {
+        supervisor.namespaces_mut().paths.prefer(&program.in_node);
+    }
+    if !is_redirected {
+        return Ok(());
+    }
+    if words.len() > 1 {
+        replace_first_argument(supervisor, call, index + 1, &words)?;
+    }
+    // The padding makes room for `name` at `AT_EXECFN`.
+    let padding = b"/".repeat(name.len().saturating_sub(program.host_bytes().len()));
+    let address = call.stage_string(supervisor, &[&padding, program.host_bytes()].concat())?;
+    call.set_arg(*index, address);
+    let pid = supervisor.tasks[tid].pid;
+    supervisor.namespaces_mut().executed_paths.insert(pid, name);
+    // Only a failed `execve` returns.
+    call.at_exit(move |supervisor, _| drop(supervisor.namespaces_mut().executed_paths.remove(&pid)));
+    Ok(())
+}
+
+fn replace_first_argument(
+    supervisor: &Supervisor,
+    call: &mut KernelCall,
+    index: usize,
+    words: &[Vec<u8>],
+) -> Result<(), Errno> {
+    let given = read_pointers(supervisor.memory(call.tid), call.registers.args()[index])?;
+    let mut argv = words.iter().map(|word| call.stage_string(supervisor, word)).collect::<Result<Vec<_>, _>>()?;
+    argv.extend(given.into_iter().skip(1).chain([NULL]));
+    let address = call.stage(supervisor, &encode_all(&argv))?;
+    call.set_arg(index, address);
+    Ok(())
+}
+
+/// Reads an array up to its null pointer.
+fn read_pointers(memory: UserMemory<'_>, array: Address) -> Result<Vec<Address>, Errno> {
+    let mut pointers = Vec::new();
+    for index in 0..MAX_ARGUMENTS {
+        match memory.read_optional(array + index * size_of::<Address>() as u64)? {
+            None | Some(NULL) => return Ok(pointers),
+            Some(pointer) => pointers.push(pointer),
+        }
+    }
+    Err(Errno::TOOBIG)
+}
+
+/// Returns the interpreter of an executable script, and its argument if it has one.
+fn interpreter_line(path: &Path) -> Option<Vec<Vec<u8>>> {
+    if !path.is_file() || access(path, Access::EXEC_OK).is_err() {
+        return None;
+    }
+    let mut head = Vec::with_capacity(HEAD_BYTES as usize);
+    File::open(path).ok()?.take(HEAD_BYTES - 1).read_to_end(&mut head).ok()?;
+    parse_interpreter_line(&head)
+}
+
+/// Follows `fs/binfmt_script.c`, for which a carriage return is no whitespace.
+fn parse_interpreter_line(head: &[u8]) -> Option<Vec<Vec<u8>>> {
+    let is_space = |byte: &u8| b" \t".contains(byte);
+    let trim = |text: &[u8]| {
+        Some(text[text.iter().position(|it| !is_space(it))?..=text.iter().rposition(|it| !is_space(it))?].to_vec())
+    };
+    let line = trim(head.strip_prefix(b"#!")?.split(|byte| b"\n\0".contains(byte)).next()?)?;
+    Some(line.splitn(2, is_space).filter_map(trim).collect())
+}
+
+impl Supervisor {
+    /// Replaces the string to which `AT_EXECFN` of a new program points, if that is the host's path.
+    pub fn restore_executed_path(&self, pid: Pid, memory: &AddressSpace, address: Address) {
+        if let Some(path) = self.namespaces.as_ref().and_then(|it| it.executed_paths.get(&pid)) {
+            memory.poke_bytes(address, &[path, &[0][..]].concat());
+        }
+    }
+
+    /// Corrects the name of a process at the first syscall of a new program. Only the process itself can set it.
+    pub fn restore_process_name(&mut self, tid: Tid) {
+        let pid = self.tasks[tid].pid;
+        let Some(path) = self.namespaces.as_mut().and_then(|it| it.executed_paths.remove(&pid)) else { return };
+        let name = self.scratch_string(tid, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        // This fails only if the thread has been killed.
+        let _ = self.inject(tid).and_then(|mut it| it.syscall(libc::SYS_prctl, &[libc::PR_SET_NAME as u64, name]));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_line_has_an_interpreter_and_at_most_one_argument() {
+        let parse = |head: &str| Some(String::from_utf8(parse_interpreter_line(head.as_bytes())?.join(&b'|')).unwrap());
+        assert_eq!(parse("#! /bin/env \t-S a  b \necho").unwrap(), "/bin/env|-S a  b");
+        assert_eq!(parse("#!/bin/sh\r\n").unwrap(), "/bin/sh\r");
+        assert_eq!(["#! \n/bin/sh", "\x7fELF", ""].map(parse), [None, None, None]);
+    }
+}

@@ -1,0 +1,136 @@
+//! Tests that hosts which refuse syscalls give the same results as this one, or say what they lack.
+
+use std::fs;
+use std::path::Path;
+use std::process::Output;
+
+use tempfile::tempdir;
+use test_needs::needs;
+
+use super::setup::{master_after, stdout_of};
+use crate::support::binary::{Run, golden, kill};
+use crate::support::hosts::RESTRICT;
+use crate::support::waiting::wait_until;
+
+const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/hosts");
+
+fn start_on(host: &str, script: &str) -> Run {
+    let mut master = master_after(&format!("exec \"$RESTRICT\" {host}"), Path::new(PROGRAMS));
+    Run::begin(master.env("RESTRICT", &*RESTRICT).arg("-v"), script)
+}
+
+fn subcommand_on(host: &str, directory: &Path, arguments: &str) -> Output {
+    let mut command = std::process::Command::new(&*RESTRICT);
+    command.args([host, env!("CARGO_BIN_EXE_master")]).args(arguments.split(' ')).current_dir(directory);
+    Run::begin(&mut command, "").end()
+}
+
+fn on_idle_server(user: &str, commands: &str) -> String {
+    format!("run \"sleep infinity\" network=ip folder={{project}} user={user}\ncluster servers=1\n{commands}")
+}
+
+/// Returns the transcript of a script, which must be the same with real namespaces and on `host`.
+#[track_caller]
+fn same_on(host: &str, script: &str) -> String {
+    let [expected, found] = ["plain", host].map(|host| stdout_of(&start_on(host, script).end()));
+    assert_eq!(expected.lines().zip(found.lines()).find(|(expected, found)| expected != found), None, "{script}");
+    assert_eq!(expected.len(), found.len());
+    found
+}
+
+fn compare_random_paths(seed: u64) -> String {
+    let command = format!("exec s1 \"python3 -S paths.py {seed} 400\"\n");
+    same_on("docker", &on_idle_server("app", &format!("{command}crash s1\nrestart s1\n{command}")))
+}
+
+#[needs(cc, python3, namespaces, ptrace)]
+#[test]
+fn random_paths_lead_where_they_do_with_real_mounts() {
+    let transcript = compare_random_paths(0);
+    for result in ["= EXDEV", "= ENOTDIR", "= ('/run'", "= ('drwxrwxrwt', 9"] {
+        assert!(transcript.contains(result), "{result} is missing from {transcript}");
+    }
+}
+
+#[needs(cc, python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn more_random_paths_lead_where_they_do_with_real_mounts() {
+    for seed in 1..=6 {
+        compare_random_paths(seed);
+    }
+}
+
+#[needs(cc, python3, namespaces, ptrace)]
+#[test]
+fn a_node_is_the_same_in_a_default_container() {
+    let transcript = same_on("docker", &on_idle_server("app", "exec s1 \"python3 -S node.py\"\n"));
+    assert!(transcript.contains("bbbaaa"), "no turn has ended by its length: {transcript}");
+}
+
+#[needs(cc, python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_restarted_node_is_the_same_on_other_hosts() {
+    let commands = "exec s1 \"python3 -S node.py\"\nkill s1\nrestart s1\nexec s1 \"python3 -S node.py\"\n";
+    for (host, user) in [("ubuntu", "root"), ("linux-5.4", "app")] {
+        same_on(host, &on_idle_server(user, commands));
+    }
+}
+
+#[needs(cc, ipcmk, ptrace)]
+#[test]
+fn shared_memory_does_not_outlive_a_killed_master() {
+    // The size tells this segment from those of other programs.
+    let size = (70_000_000 + std::process::id()).to_string();
+    let exists = || fs::read_to_string("/proc/sysvipc/shm").unwrap().split_whitespace().any(|field| field == size);
+    let command = format!("exec s1 \"sh -c 'ipcmk -M {size}; while :; do /bin/true; done'\"\n");
+    let run = start_on("docker", &on_idle_server("app", &command));
+    wait_until("the segment exists", exists);
+    kill(run.process(), "KILL");
+    run.end();
+    wait_until("the segment is removed", || !exists());
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn doctor_names_what_a_host_lacks() {
+    let report = |host| stdout_of(&subcommand_on(host, Path::new(PROGRAMS), "doctor"));
+    let [plain, docker, no_ptrace] = ["plain", "docker", "no-ptrace"].map(report);
+    for (report, line) in [
+        (&plain, "ok       private directories for each node\n"),
+        (&plain, "ok       the sandbox of `master grade`\n"),
+        (&docker, "ok       virtual time for any program\n"),
+        (&docker, "ok       private directories for each node, emulated\n"),
+        (&docker, "missing  the sandbox of `master grade`\n"),
+        (&docker, "remedy: in a container, use `docker run --privileged`\n"),
+        (&no_ptrace, "missing  virtual time for any program\n           cause:  the kernel refused ptrace\n"),
+    ] {
+        assert!(report.contains(line), "{line} is missing from {report}");
+    }
+}
+
+#[needs(cc)]
+#[test]
+fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
+    let directory = tempdir().unwrap();
+    let script = "run \"sh echo.sh\"\nnodes 1\nworkload echo rate=10 time=1s\nrequire availability == 1\n";
+    for (path, text) in [("scripts/echo.txt", script), ("ada/echo.sh", include_str!("../maelstrom/echo.sh"))] {
+        fs::create_dir(directory.path().join(path).parent().unwrap()).unwrap();
+        fs::write(directory.path().join(path), text).unwrap();
+    }
+    let said = golden(&subcommand_on("no-ptrace", directory.path(), "grade --box off --scripts scripts --out out ada"));
+    assert!(said.starts_with("exit code: 4") && said.contains("the kernel refused ptrace"), "{said}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
+    let [project, temporary] = [(); 2].map(|()| tempdir().unwrap());
+    fs::copy("/bin/sleep", project.path().join("server")).unwrap();
+    let launch = r#"exec unshare -rm sh -c 'mount -t tmpfs -o noexec none "$TMPDIR" && exec "$@"' sh"#;
+    let mut master = master_after(launch, project.path());
+    let script = "run \"./server 99\" network=localhost\ncluster servers=1\n";
+    let said = golden(&Run::begin(master.env("TMPDIR", temporary.path()), script).end());
+    assert!(said.starts_with("exit code: 4") && said.contains("`noexec`"), "{said}");
+}
