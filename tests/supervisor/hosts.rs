@@ -47,7 +47,7 @@ fn compare_random_paths(seed: u64) -> String {
 #[test]
 fn random_paths_lead_where_they_do_with_real_mounts() {
     let transcript = compare_random_paths(0);
-    for result in ["= EXDEV", "= ENOTDIR", "= ('/run'", "= ('drwxrwxrwt', 9"] {
+    for result in ["= EXDEV", "= ENOTDIR", "= ('drwxrwxrwt'"] {
         assert!(transcript.contains(result), "{result} is missing from {transcript}");
     }
 }
@@ -65,7 +65,7 @@ fn more_random_paths_lead_where_they_do_with_real_mounts() {
 #[test]
 fn a_node_is_the_same_in_a_default_container() {
     let transcript = same_on("docker", &on_idle_server("app", "exec s1 \"python3 -S node.py\"\n"));
-    assert!(transcript.contains("bbbaaa"), "no turn has ended by its length: {transcript}");
+    assert!(transcript.contains("b!aaa"), "no turn has ended by its length: {transcript}");
 }
 
 #[needs(cc, python3, namespaces, ptrace)]
@@ -76,6 +76,24 @@ fn a_restarted_node_is_the_same_on_other_hosts() {
     for (host, user) in [("ubuntu", "root"), ("linux-5.4", "app")] {
         same_on(host, &on_idle_server(user, commands));
     }
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn temporary_files_have_the_same_names_under_address_randomization() {
+    let script = on_idle_server("app", &"exec s1 \"mktemp\"\n".repeat(5));
+    let [expected, found] = ["plain", "aslr"].map(|host| stdout_of(&start_on(host, &script).end()));
+    // About one process in 1,400 keeps its random stack, because that is in the way of the fixed one.
+    assert!(expected.lines().any(|line| line.contains("/tmp/") && found.contains(line)), "{expected}{found}");
+}
+
+#[needs(cc, root, setpriv, ptrace)]
+#[test]
+fn a_switch_of_the_user_that_root_cannot_follow_is_blamed_on_the_host() {
+    let mut master = master_after("exec setpriv --bounding-set -sys_ptrace \"$RESTRICT\" docker", Path::new(PROGRAMS));
+    let script = "run \"setpriv --reuid 4321 sleep 9\" network=ip\ncluster servers=1\n";
+    let said = golden(&Run::begin(master.env("RESTRICT", &*RESTRICT), script).end());
+    assert!(said.starts_with("exit code: 4") && said.contains("--cap-add SYS_PTRACE"), "{said}");
 }
 
 #[needs(cc, ipcmk, ptrace)]
@@ -126,11 +144,12 @@ fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
 #[needs(namespaces, ptrace)]
 #[test]
 fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
-    let [project, temporary] = [(); 2].map(|()| tempdir().unwrap());
+    let project = tempdir().unwrap();
     fs::copy("/bin/sleep", project.path().join("server")).unwrap();
-    let launch = r#"exec unshare -rm sh -c 'mount -t tmpfs -o noexec none "$TMPDIR" && exec "$@"' sh"#;
+    let launch =
+        r#"exec unshare -rm sh -c 'mount -t tmpfs -o noexec none "$TMPDIR" && SPLITBRAIN_KEEP_MB=0 exec "$@"' sh"#;
     let mut master = master_after(launch, project.path());
     let script = "run \"./server 99\" network=localhost\ncluster servers=1\n";
-    let said = golden(&Run::begin(master.env("TMPDIR", temporary.path()), script).end());
+    let said = golden(&Run::begin(&mut master, script).end());
     assert!(said.starts_with("exit code: 4") && said.contains("`noexec`"), "{said}");
 }

@@ -34,6 +34,9 @@ pub struct EmulatedMounts {
 }
 
 impl EmulatedMounts {
+    /// The name of the directory for all of this, within that of a node. It is not listed to programs.
+    pub const DIRECTORY: &str = "private";
+
     /// Creates the directories for one start of a node. `lasting` is a directory that is the same at each start, and
     /// `volatile` an empty one within it.
     ///

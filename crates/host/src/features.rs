@@ -118,7 +118,7 @@ impl HostFeature {
             Self::Mounts | Self::UserNamespaces => "this needs ptrace",
             Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
             Self::Sandbox => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
-            Self::ExecutableTmp => "a node cannot execute the files in its copy of the project",
+            Self::ExecutableTmp => "a node cannot execute files in its own directories",
         }
     }
 

@@ -80,7 +80,7 @@ struct BackingDirectories {
 impl EmulatedFolders {
     /// Creates the directories for a start of a node, within its own `directory`.
     pub fn create(&mut self, name: NodeName, directory: &Path, node: &NodeNamespaces) -> io::Result<EmulatedMounts> {
-        let lasting = || TemporaryDirectory::adopt(directory.join("private"));
+        let lasting = || TemporaryDirectory::adopt(directory.join(EmulatedMounts::DIRECTORY));
         let BackingDirectories { lasting, volatile } =
             self.0.entry(name).or_insert_with(|| BackingDirectories { lasting: lasting(), volatile: Vec::new() });
         fs::create_dir_all(lasting.path())?;

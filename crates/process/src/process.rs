@@ -547,6 +547,7 @@ impl Processes {
         let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
         let mut emulated = None;
         if self.context.lacks(needed) {
+            self.check_is_executable(&self.nodes, &[])?;
             let created = self.emulated_folders.create(name, &absolute(&self.directory_of(name)), &mounts);
             emulated =
                 Some(created.map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?);
@@ -554,15 +555,15 @@ impl Processes {
         Ok(PrivateFolders { mounts, emulated, kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp) })
     }
 
-    /// Refuses a program that is a file of a node's copy, where that cannot be executed. Warns about any other program.
-    fn check_copy_is_executable(&self, copy: &Path, words: &[String]) -> Result<(), SystemError> {
-        if !is_noexec(copy) {
+    /// Warns if a node cannot execute files in one of its directories, and refuses a program that is among them.
+    fn check_is_executable(&self, directory: &Path, words: &[String]) -> Result<(), SystemError> {
+        if !is_noexec(directory) {
             return Ok(());
         }
         let feature = HostFeature::ExecutableTmp;
         let why =
             format!("the run directory is mounted with `noexec`, so {}; {}", feature.consequence(), feature.remedy());
-        if let Some(program) = words.first().filter(|it| it.contains('/') && is_noexec(&copy.join(it))) {
+        if let Some(program) = words.first().filter(|it| it.contains('/') && is_noexec(&directory.join(it))) {
             return Err(SystemError { attempt: format!("execute `{program}`"), source: io::Error::other(why) });
         }
         self.context.fallbacks.borrow_mut().insert(why);
@@ -583,7 +584,7 @@ impl Processes {
                     None => copy_working_directory(&data, &self.nodes),
                 };
                 copied.map_err(SystemError::while_trying(attempt))?;
-                self.check_copy_is_executable(&data, program.words_of(name.kind))?;
+                self.check_is_executable(&data, program.words_of(name.kind))?;
                 Ok(Some(data.into()))
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),

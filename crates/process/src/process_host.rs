@@ -263,6 +263,7 @@ impl ProcessHost {
                     self.mailbox.observations.push(found);
                     continue;
                 }
+                Some(SupervisorEvent::HostRefused(why)) if may_observe => return Err(ProtocolError::NoSupervisor(why)),
                 Some(event) if has_events => {
                     if self.events.len() >= limits::OUTPUTS_IN_A_STEP
                         || self.mailbox.disk_calls.len() >= DISK_CALLS_IN_A_STEP

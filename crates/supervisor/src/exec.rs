@@ -1,14 +1,17 @@
 //! Prepares a process after `execve`, before its first instruction: seeds `AT_RANDOM`, patches the
 //! vDSO, traps `cpuid`, and reserves a scratch area on the stack.
 
+use std::ops::Range;
 use std::rc::Rc;
 use std::{fs, io};
 
 use nix::libc;
+use nix::sys::ptrace;
 
-use crate::abi::{Address, AuxvEntry, NULL};
+use crate::abi::{Address, AuxvEntry, NULL, PAGE_BYTES};
 use crate::ids::{Pid, Tid};
 use crate::instructions::trap_cpuid_and_jump;
+use crate::maps::mapping_at;
 use crate::memory::AddressSpace;
 use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
 use crate::registers::Registers;
@@ -17,6 +20,7 @@ use crate::stalls::state::Breakpoints;
 use crate::state::Supervisor;
 use crate::thread::Thread;
 use crate::timers::{Target, TimerId};
+use crate::tracing::wait_for;
 use crate::vdso::{VdsoClock, add_to_vdso, patch_vdso};
 use crate::wait::Channel;
 
@@ -26,6 +30,10 @@ const AUXV_ENTRY_BYTES: u64 = size_of::<AuxvEntry>() as u64;
 const AT_RANDOM_BYTES: usize = 16;
 /// Half of what the kernel has mapped below the initial stack.
 const STACK_ALIGNMENT: u64 = 1 << 16;
+/// The end of the stack without address randomization.
+const STACK_TOP: Address = (1 << 47) - PAGE_BYTES;
+/// Room for the gap below a stack, and for the vDSO, which older kernels put just above a stack.
+const STACK_MARGIN: u64 = 4 << 20;
 
 impl Supervisor {
     /// Handles `PTRACE_EVENT_EXEC`. The process now has one thread and a new address space.
@@ -70,9 +78,12 @@ impl Supervisor {
     /// strings to which they point. Moving the former down opens a gap that the program never uses.
     /// They move to a round address, so the size of the environment does not show in later addresses.
     fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace) -> io::Result<Address> {
-        let mut registers = Registers::of(tid)?;
-        let start = registers.0.rsp;
+        let start = Registers::of(tid)?.0.rsp;
         let auxv = read_auxv(memory, start);
+        // The path of the program is the last string of the stack.
+        let top = auxv.iter().find(|(_, entry)| entry.a_type == libc::AT_EXECFN).map_or(start, |(_, path)| path.a_val);
+        let shift = self.map_fixed_stack(tid, memory, start..top)?;
+        let mut registers = Registers::of(tid)?;
         let end = auxv.last().map_or(start, |(address, _)| address + AUXV_ENTRY_BYTES);
         let scratch = end - SCRATCH_BYTES;
         for (address, entry) in auxv {
@@ -96,10 +107,38 @@ impl Supervisor {
                     add_to_vdso(memory, entry.a_val, &trap_cpuid_and_jump(entry_point)).unwrap_or(entry_point);
             }
         }
-        registers.0.rsp = moved_stack_start(start);
+        registers.0.rsp = moved_stack_start(start + shift);
         memory.poke_bytes(registers.0.rsp, &memory.peek_bytes(start, (end - start) as usize));
         registers.store(tid)?;
         Ok(scratch)
+    }
+
+    /// If the kernel has put the stack at a random address, maps another one where it would otherwise be, because glibc
+    /// derives the names of temporary files from a stack address. Returns the distance between the two.
+    fn map_fixed_stack(&mut self, tid: Tid, memory: &AddressSpace, used: Range<Address>) -> io::Result<u64> {
+        const SYSCALL: [u8; 2] = [0x0f, 0x05];
+        let shift = STACK_TOP.saturating_sub(used.end);
+        let [max_bytes, _] = self.tasks.process_of(tid).limits.0[libc::RLIMIT_STACK as usize];
+        if shift < max_bytes.saturating_add(STACK_MARGIN) {
+            return Ok(0);
+        }
+        // A syscall can be injected only at the exit of `execve`.
+        ptrace::syscall(tid.as_pid(), None)?;
+        wait_for(Some(tid))?;
+        let registers = Registers::of(tid)?.returning(0);
+        registers.store(tid)?;
+        let (entry_point, bottom) = (registers.0.rip, moved_stack_start(used.start + shift) - STACK_ALIGNMENT);
+        let code = memory.peek_bytes(entry_point, SYSCALL.len());
+        memory.poke_bytes(entry_point, &SYSCALL);
+        self.tasks[tid].last_syscall_address = entry_point;
+        let is_executable = mapping_at(tid.as_pid(), used.start).is_some_and(|stack| stack.access.contains('x'));
+        let access = libc::PROT_READ | libc::PROT_WRITE | if is_executable { libc::PROT_EXEC } else { 0 };
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_GROWSDOWN | libc::MAP_FIXED_NOREPLACE;
+        let args = [bottom, STACK_TOP - bottom, access as u64, flags as u64, u64::MAX];
+        let mapped = self.inject(tid).and_then(|mut thread| thread.syscall(libc::SYS_mmap, &args));
+        self.tasks[tid].last_syscall_address = NULL;
+        memory.poke_bytes(entry_point, &code);
+        Ok(if mapped == Ok(bottom) { shift } else { 0 })
     }
 }
 

@@ -41,9 +41,9 @@ impl Supervisor {
         }
     }
 
-    /// Returns `false` for a process that hides its fds by making itself undumpable. It does so on every host.
+    /// Returns `false` for a process that hides its fds by making itself undumpable.
     pub fn can_dup_fds(&self, tid: Tid) -> bool {
-        self.tasks.process_of(tid).has_own_view || fs::read_link(format!("/proc/{tid}/root")).is_ok()
+        fs::read_link(format!("/proc/{tid}/root")).is_ok()
     }
 
     fn have_fd_sent(&self, tid: Tid, fd: Fd) -> Option<OwnedFd> {
@@ -65,7 +65,7 @@ impl Supervisor {
     }
 
     /// Creates a socket in the thread, even if the program has used up its fds.
-    fn create_sender(&self, tid: Tid, thread: &mut Injection) -> Result<u64, Errno> {
+    fn create_sender(&self, tid: Tid, thread: &mut Injection<'_>) -> Result<u64, Errno> {
         let mut create = || thread.syscall(libc::SYS_socket, &[libc::AF_UNIX as u64, libc::SOCK_DGRAM as u64]);
         match create() {
             Err(Errno::MFILE) => {}

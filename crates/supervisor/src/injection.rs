@@ -4,9 +4,12 @@
 //!
 //! Deliberately missing: a way around a seccomp filter that the program has installed itself.
 
+use std::cell::Cell;
+
 use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::{self, kill};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use rustix::io::Errno;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask, stop_thread};
 
@@ -21,7 +24,10 @@ const ENTRY_CODE: i32 = libc::SIGTRAP | libc::PTRACE_EVENT_SECCOMP << 8;
 const EXIT_CODE: i32 = libc::SIGTRAP | 0x80;
 
 /// A thread that works for the supervisor until this is dropped.
-pub struct Injection {
+pub struct Injection<'a> {
+    refusal: &'a Cell<Option<&'static str>>,
+    /// All threads of the process.
+    threads: &'a [Tid],
     pid: Pid,
     tid: Tid,
     /// The address of a `syscall` instruction.
@@ -36,7 +42,7 @@ pub struct Injection {
 
 impl Supervisor {
     /// Takes over a thread. Fails with `ESRCH` unless it has stopped at the entry or exit of a syscall.
-    pub fn inject(&self, tid: Tid) -> Result<Injection, Errno> {
+    pub fn inject(&self, tid: Tid) -> Result<Injection<'_>, Errno> {
         let thread = self.tasks.thread(tid).ok_or(Errno::SRCH)?;
         let code = ptrace::getsiginfo(tid.as_pid()).or(Err(Errno::SRCH))?.si_code;
         let saved_registers = Registers::of(tid).or(Err(Errno::SRCH))?;
@@ -50,6 +56,8 @@ impl Supervisor {
         let saved_mask = sigmask(tid.as_pid()).or(Err(Errno::SRCH))?;
         set_sigmask(tid.as_pid(), u64::MAX).or(Err(Errno::SRCH))?;
         Ok(Injection {
+            refusal: &self.host_refusal,
+            threads: &self.tasks[thread.pid].threads,
             pid: thread.pid,
             tid,
             instruction,
@@ -62,7 +70,7 @@ impl Supervisor {
     }
 }
 
-impl Injection {
+impl Injection<'_> {
     /// Executes a syscall, which must not block. Missing arguments are 0.
     pub fn syscall(&mut self, number: i64, args: &[u64]) -> Result<u64, Errno> {
         match self.execute(number, std::array::from_fn(|index| args.get(index).copied().unwrap_or(0))) {
@@ -78,7 +86,7 @@ impl Injection {
         self.saved_registers.replaced_by(number, args).store(self.tid).ok()?;
         ptrace::syscall(self.tid.as_pid(), None).ok()?;
         self.is_at_entry = false;
-        let WaitStatus::PtraceSyscall(_) = wait_for(Some(self.tid)).ok()? else { return None };
+        let WaitStatus::PtraceSyscall(_) = self.next_stop()? else { return None };
         Some(Registers::of(self.tid).ok()?.result())
     }
 
@@ -87,7 +95,7 @@ impl Injection {
         while !self.is_at_entry {
             self.saved_registers.about_to_call(libc::SYS_getpid, self.instruction).store(self.tid).ok()?;
             ptrace::cont(self.tid.as_pid(), None).ok()?;
-            match wait_for(Some(self.tid)).ok()? {
+            match self.next_stop()? {
                 WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) => self.is_at_entry = true,
                 WaitStatus::Stopped(_, Signal::SIGSTOP) => {
                     self.taken_stops.extend(ptrace::getsiginfo(self.tid.as_pid()).map(|info| info.si_code));
@@ -96,6 +104,19 @@ impl Injection {
             }
         }
         Some(())
+    }
+
+    fn next_stop(&self) -> Option<WaitStatus> {
+        // The kernel reports the death of a leader only after the other threads have been reaped.
+        if self.tid == Tid::leader_of(self.pid) && self.threads.len() > 1 {
+            let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT | WaitPidFlag::__WALL;
+            if let Ok(nix::sys::wait::WaitStatus::Signaled(dead, ..)) = waitid(Id::All, peek)
+                && self.threads.contains(&Tid::from_raw(dead.as_raw()))
+            {
+                return None;
+            }
+        }
+        wait_for(Some(self.tid)).ok()
     }
 
     fn restore(&mut self) -> Option<()> {
@@ -114,9 +135,13 @@ impl Injection {
     }
 }
 
-impl Drop for Injection {
+impl Drop for Injection<'_> {
     fn drop(&mut self) {
-        // The next ptrace request reports a thread that has been killed.
-        self.restore();
+        if self.restore().is_none() {
+            self.refusal.set(Some(
+                "a process was killed in a syscall that the supervisor needs on this host; if the program has a seccomp \
+                 filter, turn that off",
+            ));
+        }
     }
 }

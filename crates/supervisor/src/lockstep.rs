@@ -22,7 +22,7 @@ use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
 use crate::terminal::EmulatedTerminal;
-use crate::time::MICROSECOND;
+use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
 
 /// A line from the master.
@@ -61,7 +61,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
     };
     // The program may work until it needs its first line, unless it must know the ports of other nodes.
     if !supervisor.is_on_localhost() {
-        supervisor.run_until_idle(now.0 * MICROSECOND)?;
+        run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
     for line in io::stdin().lock().lines() {
@@ -90,7 +90,11 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         } else if src != CLOCK {
             supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
-        let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
+        let deadline = run_unless_refused(&mut supervisor, now)?;
+        if let Some(why) = supervisor.host_refusal.get() {
+            output.events([SupervisorEvent::HostRefused(why.to_owned())]);
+            return output.send().map(|()| ExitCode::FAILURE);
+        }
         let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
@@ -144,6 +148,16 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         output.send()?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Runs the program until it is idle, and returns its next deadline. An error after a refusal by the host only follows
+/// from that.
+fn run_unless_refused(supervisor: &mut Supervisor, now_us: u64) -> io::Result<Option<Nanoseconds>> {
+    if supervisor.host_refusal.get().is_some() {
+        return Ok(None);
+    }
+    let result = supervisor.run_until_idle(now_us * MICROSECOND);
+    if supervisor.host_refusal.get().is_some() { Ok(None) } else { result }
 }
 
 /// Starts the program of a node. A client with a network may have none, and only run commands.

@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fs::{self, File, Metadata};
 use std::io::ErrorKind;
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
 
@@ -68,12 +68,7 @@ impl Supervisor {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(Errno::BADF),
             Ok(file) if is_stored(&file) => Ok((Some(file), None)),
             Ok(file) => Ok((Some(file), self.dup_fd(tid, fd).map(File::from))),
-            Err(_) => {
-                let dup = self.dup_fd(tid, fd).map(File::from);
-                // The disk needs `/proc` to follow a stored file, so that stays unknown.
-                let file = dup.as_ref().and_then(|dup| dup.metadata().ok()).filter(|it| !it.is_dir() && !it.is_file());
-                Ok(file.zip(dup).unzip())
-            }
+            Err(_) => Ok((None, None)),
         }
     }
 
@@ -81,7 +76,6 @@ impl Supervisor {
         let is_queue = || {
             file.size() == QUEUE_BYTES && dup.is_some_and(|dup| fstatfs(dup).is_ok_and(|it| it.f_type == MQUEUE_MAGIC))
         };
-        let link = || dup.map_or_else(|| fd_link(tid, fd), |dup| format!("/proc/self/fd/{}", dup.as_raw_fd()));
         match file.file_type() {
             kind if kind.is_file() && is_queue() => FileKind::Notifier,
             kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
@@ -95,7 +89,7 @@ impl Supervisor {
             }
             kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,
             kind if kind.is_char_device() || kind.is_block_device() => FileKind::Device,
-            _ => match fs::read_link(link()).unwrap_or_default().to_str() {
+            _ => match fs::read_link(fd_link(tid, fd)).unwrap_or_default().to_str() {
                 Some("anon_inode:[eventpoll]") => FileKind::Epoll,
                 Some("anon_inode:[signalfd]") => FileKind::Signalfd,
                 _ => FileKind::Notifier,

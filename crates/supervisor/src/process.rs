@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustix::io::Errno;
@@ -44,6 +44,8 @@ pub struct Process {
     pub limits: Limits,
     /// Its working directory, if that is in `/proc` or `/sys`. For the kernel it is `/proc` then.
     pub virtual_cwd: Option<String>,
+    /// With emulated mounts, the path by which it has last entered a directory.
+    pub entered_directory: Option<PathBuf>,
     /// Whether it has changed its user, groups or root directory, and so may see files differently.
     pub has_own_view: bool,
     /// The completed requests of each of its AIO contexts.
@@ -81,6 +83,7 @@ impl Process {
             descriptors: Rc::default(),
             limits: Limits::default(),
             virtual_cwd: None,
+            entered_directory: None,
             has_own_view: false,
             aio_contexts: BTreeMap::new(),
             cpu_time: 0,
@@ -110,6 +113,7 @@ impl Process {
         self.limits = parent.limits;
         self.has_own_view = parent.has_own_view;
         self.virtual_cwd.clone_from(&parent.virtual_cwd);
+        self.entered_directory.clone_from(&parent.entered_directory);
         self.breakpoints = parent.breakpoints.forked();
     }
 

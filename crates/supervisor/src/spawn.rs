@@ -3,6 +3,7 @@
 //! The supervisor spawns its own executable as a launcher (`master node traced PROFILE -- COMMAND`). The
 //! launcher asks to be traced, restricts itself, and executes the command.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::os::fd::OwnedFd;
@@ -106,6 +107,7 @@ impl Supervisor {
             // The watchdog's thread, which reads the clock often, must not inherit this.
             tsc_trap: TscTrap::set()?,
             end: None,
+            host_refusal: Cell::new(None),
         };
         Ok((supervisor, program_ends))
     }
@@ -167,8 +169,8 @@ impl Supervisor {
         if profile.has_stalls && std::env::var_os(GO_THREADS.0).is_none() {
             command.envs([GO_THREADS]);
         }
-        if let Some(directory) = directory {
-            command.current_dir(self.enter_directory(&directory));
+        if let Some(directory) = &directory {
+            command.current_dir(self.path_on_host(directory, LastLink::Follow));
         }
         // A program may signal its whole process group, so it gets one of its own.
         command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
@@ -189,6 +191,9 @@ impl Supervisor {
         self.tasks.add_process(pid, Process::new(pid, virtual_pid, self.clock.now())?);
         self.tasks.add_thread(Tid::leader_of(pid), Thread::new(pid, virtual_pid));
         self.run_queue.push(Tid::leader_of(pid));
+        if let Some(directory) = directory.or_else(|| std::env::current_dir().ok().map(RawPath::from)) {
+            self.note_entered_directory(pid, &directory);
+        }
         Ok(pid)
     }
 

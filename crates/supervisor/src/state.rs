@@ -1,5 +1,6 @@
 //! The supervisor's state, and the transitions of a thread between runnable and blocked.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -81,6 +82,8 @@ pub struct Supervisor {
     pub tsc_trap: TscTrap,
     /// Why the node cannot continue. The supervisor exits after this step.
     pub end: Option<ExitReason>,
+    /// Why the program cannot continue on this host, and the remedy. This takes precedence over `end`.
+    pub host_refusal: Cell<Option<&'static str>>,
 }
 
 /// The node's main process, as opposed to its children and to the script's commands.

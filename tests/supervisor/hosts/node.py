@@ -63,7 +63,7 @@ def user():
 
 
 def unix_sockets():
-    for directory in ("/run/short", "/run/" + "long" * 24):
+    for directory in ("/run/short", "/run/" + "long" * 24, "/run/" + "wide" * 24):
         os.mkdir(directory)
         left, right = (socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in "lr")
         left.bind(directory + "/l")
@@ -81,6 +81,8 @@ def ipc():
     status = ctypes.create_string_buffer(200)
     yield c_call("shmctl", 0, 2, status), status.raw[:24], Path("/proc/sysvipc/sem").read_text()
     yield [c_call("mq_open", b"/queue", os.O_CREAT | os.O_EXCL, 0o600, None) for _ in "12"], c_call("mq_unlink", b"/no")
+    libc.shmat(0, None, 0)
+    yield [line.split()[4:] for line in Path("/proc/self/maps").read_text().split("\n") if "SYSV" in line]
 
 
 def directories():
@@ -91,7 +93,12 @@ def directories():
     yield os.read(watch, 99), [os.lstat(entry).st_dev for entry in Path("/tmp").iterdir()]
     unnamed = os.open("/run", os.O_TMPFILE | os.O_WRONLY)
     yield os.fstat(unnamed).st_dev, c_call("linkat", -100, b"/proc/self/fd/%d" % unnamed, -100, b"/run/linked", 0x400)
-    yield os.listdir("/run"), os.getcwd()
+    yield os.listdir("/run"), os.listdir(DATA + "/.."), os.getcwd()
+    os.mkdir("/run/removed")
+    os.chdir("/run/removed")
+    os.rmdir("/run/removed")
+    yield attempt(os.getcwd), os.listdir("../../dev/shm")
+    os.chdir("/run")
 
 
 def order_of_processes():
@@ -119,6 +126,10 @@ def last_fd():
     yield [it if isinstance(it, str) else (it.fileno(), it.getsockname()[1]) for it in sockets]
 
 
-for part in (programs, user, unix_sockets, ipc, directories, order_of_processes, last_fd):
+def undumpable():
+    yield c_call("prctl", 4, 0), os.chdir("/"), os.access("run/shell", os.X_OK)
+
+
+for part in (programs, user, unix_sockets, ipc, directories, order_of_processes, last_fd, undumpable):
     for result in part():
         print(part.__name__, result)

@@ -84,6 +84,8 @@ pub enum SupervisorEvent {
         /// is repeated.
         crash_signal: Option<i32>,
     },
+    /// The program cannot continue on this host. The text has the cause and the remedy.
+    HostRefused(String),
     /// The set of listening TCP sockets has changed.
     Listening {
         /// All addresses on which the node now listens.

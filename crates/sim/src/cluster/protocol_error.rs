@@ -184,7 +184,7 @@ pub enum ProtocolError {
     /// run the same program there.
     #[error("cannot run in virtual time: it does not support lockstep, and has no supported interpreter")]
     NoVirtualTime,
-    /// The program needs the supervisor, which cannot run on this host. That is no fault of the program.
+    /// This host does not let the supervisor run the program. That is no fault of the program.
     #[error("cannot run in virtual time on this host: {0}")]
     NoSupervisor(String),
     /// The program runs in real time, and does not read its standard input.

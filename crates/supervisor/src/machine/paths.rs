@@ -92,6 +92,8 @@ impl HostPath {
 
 impl Supervisor {
     /// Resolves a path argument. A null or empty one stands for the directory fd.
+    ///
+    /// With emulated namespaces, the argument is noted, and is redirected after the handler has returned.
     pub fn locate(
         &mut self,
         tid: Tid,
@@ -128,7 +130,7 @@ impl Supervisor {
         let mut target = self.locate_virtual(tid, dirfd, given, last_link)?;
         if let PathTarget::Host(path) = &mut target {
             let text = if path.is_translated { path.for_supervisor.as_os_str().as_bytes() } else { &path.given };
-            path.resolved = self.resolve_mounts(tid, dirfd, text, last_link)?;
+            path.resolved = self.resolve_mounts(tid, dirfd, text, last_link);
             if let Some(ResolvedPath { is_redirected: true, on_host, .. }) = &path.resolved {
                 path.for_supervisor.clone_from(on_host);
             }

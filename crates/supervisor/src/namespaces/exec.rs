@@ -39,7 +39,7 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
         if depth == MAX_SCRIPTS {
             return Err(Errno::LOOP);
         }
-        program = supervisor.resolve_mounts(tid, Fd::CWD, &line[0], LastLink::Follow)?.ok_or(Errno::NOENT)?;
+        program = supervisor.resolve_mounts(tid, Fd::CWD, &line[0], LastLink::Follow).ok_or(Errno::NOENT)?;
         is_redirected |= program.is_redirected;
         words.splice(..0, line);
     }
@@ -48,6 +48,12 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
     }
     if !is_redirected {
         return Ok(());
+    }
+    let argv = call.registers.args()[index + 1];
+    if argv == supervisor.scratch(tid) {
+        // The handler has put the pointers there, and after them the option that it has inserted.
+        let option = read_pointers(supervisor.memory(tid), argv)?[1];
+        call.skip_scratch_to(option - argv + HEAD_BYTES);
     }
     if words.len() > 1 {
         replace_first_argument(supervisor, call, index + 1, &words)?;

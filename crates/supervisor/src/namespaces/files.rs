@@ -42,7 +42,7 @@ impl Supervisor {
     /// Returns the path by which the node knows a file for which the kernel has reported `path`.
     pub fn path_in_node(&self, path: PathBuf) -> PathBuf {
         match &self.namespaces {
-            Some(namespaces) => namespaces.paths.in_node(&path),
+            Some(namespaces) => namespaces.ipc_path_in_node(&path).unwrap_or_else(|| namespaces.paths.in_node(&path)),
             None => path,
         }
     }
@@ -53,40 +53,36 @@ impl Supervisor {
         self.resolve_for_supervisor(path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
     }
 
-    /// Returns the host's path of the directory in which a process is about to start.
-    pub fn enter_directory(&mut self, path: &Path) -> PathBuf {
-        let Some(resolved) = self.resolve_for_supervisor(path, LastLink::Follow) else { return path.to_owned() };
+    /// Notes by which path a process has entered its working directory, which may have several.
+    pub fn note_entered_directory(&mut self, pid: Pid, path: &Path) {
+        let Some(resolved) = self.resolve_for_supervisor(path, LastLink::Follow) else { return };
         self.namespaces_mut().paths.prefer(&resolved.in_node);
-        resolved.on_host
+        self.tasks[pid].entered_directory = Some(resolved.in_node);
     }
 
     fn resolve_for_supervisor(&self, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
         let paths = &self.namespaces.as_ref()?.paths;
         let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
-        paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link).ok()
+        Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
     }
 
     /// Walks a path of a thread through the emulated mounts. Returns `None` if they do not apply to it.
-    pub fn resolve_mounts(
-        &self,
-        tid: Tid,
-        dirfd: Fd,
-        given: &[u8],
-        last_link: LastLink,
-    ) -> Result<Option<ResolvedPath>, Errno> {
-        let Some(EmulatedNamespaces { paths, .. }) = &self.namespaces else { return Ok(None) };
-        let is_in_chroot = self.tasks.process_of(tid).has_own_view
-            && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
+    pub fn resolve_mounts(&self, tid: Tid, dirfd: Fd, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
+        let (paths, process) = (&self.namespaces.as_ref()?.paths, self.tasks.process_of(tid));
+        let is_in_chroot =
+            process.has_own_view && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
         if is_in_chroot || given.is_empty() || given.len() >= libc::PATH_MAX as usize {
-            return Ok(None);
+            return None;
         }
         if given.starts_with(b"/") {
-            return paths.resolve(tid, PathBuf::new(), given, last_link).map(Some);
+            return Some(paths.resolve(tid, PathBuf::new(), given, last_link));
         }
-        match fs::read_link(fd_link(tid, dirfd)) {
-            Ok(start) if start.is_absolute() => paths.resolve(tid, paths.in_node(&start), given, last_link).map(Some),
-            _ => Ok(None),
-        }
+        let on_host = fs::read_link(fd_link(tid, dirfd)).ok().filter(|start| start.is_absolute())?;
+        let start = match &process.entered_directory {
+            Some(entered) if paths.on_host(entered) == on_host => entered.clone(),
+            _ => paths.in_node(&on_host),
+        };
+        Some(paths.resolve(tid, start, given, last_link))
     }
 
     /// For code that only runs on a node with emulated namespaces.
@@ -100,7 +96,12 @@ pub fn redirect(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[Pat
     check_mount_points(&supervisor.namespaces_mut().paths, call.registers.number(), paths)?;
     for PathArgument { index, resolved, .. } in paths {
         if call.registers.number() == libc::SYS_chdir {
-            supervisor.namespaces_mut().paths.prefer(&resolved.in_node);
+            let (pid, directory) = (supervisor.tasks[call.tid].pid, resolved.in_node.clone());
+            call.at_exit(move |supervisor, result| {
+                if result == 0 {
+                    supervisor.note_entered_directory(pid, &directory);
+                }
+            });
         }
         if resolved.is_redirected {
             let address = call.stage_string(supervisor, resolved.host_bytes())?;
@@ -113,29 +114,36 @@ pub fn redirect(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[Pat
 /// Refuses to link or rename across mounts, and to remove or rename a mount point.
 fn check_mount_points(map: &PathMap, number: i64, paths: &[PathArgument]) -> Result<(), Errno> {
     let is_link = [libc::SYS_link, libc::SYS_linkat].contains(&number);
-    if let [old, new] = paths {
-        let (old, new) = (&old.resolved, &new.resolved);
-        // The links in `/proc` were not followed.
-        let is_known = old.in_node != Path::new("/proc");
-        let from = if is_link { Some(old.in_node.as_path()) } else { old.in_node.parent() };
-        let [from, to] = [from, new.in_node.parent()].map(|path| map.mount_point_of(path?));
-        // The kernel reports the errors of its lookups first.
-        let has_parent = |path: &ResolvedPath| path.on_host.parent().is_some_and(Path::is_dir);
-        let exists = |path: &ResolvedPath| path.on_host.symlink_metadata().is_ok();
-        let can_link = || exists(old) && !exists(new) && !new.host_bytes().ends_with(b"/");
-        if is_known && from != to && has_parent(old) && has_parent(new) && (!is_link || can_link()) {
-            return Err(Errno::XDEV);
-        }
+    let is_rename = [libc::SYS_rename, libc::SYS_renameat, libc::SYS_renameat2].contains(&number);
+    if let [old, new] = paths
+        && crosses_mounts(map, &old.resolved, &new.resolved, is_link)
+    {
+        return Err(Errno::XDEV);
     }
-    let removes = paths.len() == 2 && !is_link || [libc::SYS_rmdir, libc::SYS_unlinkat].contains(&number);
+    let removes = is_rename || [libc::SYS_rmdir, libc::SYS_unlinkat].contains(&number);
     let is_mount_point = |path: &Path| map.mount_point_of(path) == Some(path);
     if removes && paths.iter().any(|path| is_mount_point(&path.resolved.in_node)) { Err(Errno::BUSY) } else { Ok(()) }
+}
+
+/// Returns whether a `link` or a `rename` has to fail with `EXDEV`. The kernel reports the errors of its lookups first.
+fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link: bool) -> bool {
+    let from = if is_link { Some(old.in_node.as_path()) } else { old.in_node.parent() };
+    let [from, to] = [from, new.in_node.parent()].map(|path| map.mount_point_of(path?));
+    // The mount of an open file, as in `/proc/self/fd/3`, is unknown.
+    if from == to || old.in_node == Path::new("/proc") {
+        return false;
+    }
+    let exists = |path: &ResolvedPath| path.on_host.symlink_metadata().is_ok();
+    if is_link && (!exists(old) || exists(new) || new.host_bytes().ends_with(b"/")) {
+        return false;
+    }
+    [old, new].iter().all(|path| path.on_host.parent().is_some_and(Path::is_dir))
 }
 
 pub fn getcwd(supervisor: &Supervisor, call: &mut KernelCall) -> Result<(), Errno> {
     let [buffer, room, ..] = call.registers.args();
     let is_removed = !fs::metadata(fd_link(call.tid, Fd::CWD)).is_ok_and(|directory| directory.nlink() > 0);
-    let path = match supervisor.resolve_mounts(call.tid, Fd::CWD, b".", LastLink::Keep)? {
+    let path = match supervisor.resolve_mounts(call.tid, Fd::CWD, b".", LastLink::Keep) {
         Some(path) if !is_removed => [path.in_node.into_os_string().into_vec(), vec![0]].concat(),
         _ => return Ok(()),
     };
@@ -151,7 +159,7 @@ pub fn inotify_add_watch(supervisor: &mut Supervisor, tid: Tid, syscall: &Regist
     let [fd, path, mask, ..] = syscall.args();
     let last_link = if mask as u32 & libc::IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Keep };
     let given = supervisor.memory(tid).read_string(path, libc::PATH_MAX as usize)?;
-    match supervisor.resolve_mounts(tid, Fd::CWD, &given, last_link)?.filter(|path| path.is_redirected) {
+    match supervisor.resolve_mounts(tid, Fd::CWD, &given, last_link).filter(|path| path.is_redirected) {
         Some(path) if path.host_bytes().len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
         Some(path) => {
             let args = [fd, supervisor.scratch_string(tid, path.host_bytes()), mask];

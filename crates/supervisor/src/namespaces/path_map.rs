@@ -10,7 +10,6 @@ use std::io::ErrorKind;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::io::Errno;
 use splitbrain_container::{PROJECT_FOLDER, RawPath};
 
 use crate::ids::Tid;
@@ -86,20 +85,19 @@ impl PathMap {
     }
 
     /// Walks a path from the node's directory `start`, for a thread.
-    pub fn resolve(&self, tid: Tid, start: PathBuf, given: &[u8], last_link: LastLink) -> Result<ResolvedPath, Errno> {
+    pub fn resolve(&self, tid: Tid, start: PathBuf, given: &[u8], last_link: LastLink) -> ResolvedPath {
         let mut path =
             ResolvedPath { on_host: self.on_host(&start), in_node: start, is_redirected: false, links: Vec::new() };
         let mut rest = Vec::new();
         path.continue_with(given, &mut rest);
         // What the end of the path demands of the file: `/` a directory, and `/.` one that exists.
         let mut suffix = "";
-        while (path.in_node.as_os_str() != "/proc" || self.leave_proc(tid, &mut path, &mut rest))
-            && let Some(name) = rest.pop()
-        {
+        while let Some(name) = rest.pop() {
             match name.as_bytes() {
-                b"" => suffix = suffix.max("/"),
+                b"" if suffix.is_empty() => suffix = "/",
+                b"" => {}
                 b"." => suffix = "/.",
-                b".." if !path.on_host.join(".").exists() => {
+                b".." if !path.has_parent_entry() => {
                     suffix = "/..";
                     break;
                 }
@@ -110,7 +108,7 @@ impl PathMap {
                 }
                 _ => {
                     suffix = "";
-                    if !self.enter(&mut path, &name, &mut rest, last_link)? {
+                    if !self.enter(tid, &mut path, &name, &mut rest, last_link) {
                         break;
                     }
                 }
@@ -120,7 +118,7 @@ impl PathMap {
         text.push(suffix);
         text.extend(rest.iter().rev().flat_map(|name| [OsStr::new("/"), name]));
         path.is_redirected &= text.as_bytes() != given;
-        Ok(path)
+        path
     }
 
     /// Follows a link such as `/proc/self/fd/3` if the path continues in that directory. Any other link in `/proc` is
@@ -143,16 +141,20 @@ impl PathMap {
     /// Goes to an entry of the current directory. Returns `false` if it cannot be looked up.
     fn enter(
         &self,
+        tid: Tid,
         path: &mut ResolvedPath,
         name: &OsStr,
         rest: &mut Vec<OsString>,
         last_link: LastLink,
-    ) -> Result<bool, Errno> {
+    ) -> bool {
         path.in_node.push(name);
         path.on_host.push(name);
         if let Some(source) = self.to_host.get(path.in_node.as_os_str()) {
             path.jump_to(source);
-            return Ok(true);
+            return true;
+        }
+        if path.in_node.as_os_str() == "/proc" {
+            return self.leave_proc(tid, path, rest);
         }
         let is_kept = match last_link {
             LastLink::Follow => false,
@@ -160,18 +162,22 @@ impl PathMap {
             LastLink::Entry => rest.iter().all(|name| name.is_empty()),
         };
         if is_kept {
-            return Ok(true);
+            return true;
         }
         match fs::read_link(&path.on_host) {
-            Ok(_) if path.links.len() == MAX_SYMLINKS => Err(Errno::LOOP),
+            Ok(_) if path.links.len() == MAX_SYMLINKS => {
+                // The kernel fails on this path with `ELOOP` too, after the errors that take precedence.
+                path.jump_to("/proc/self/root".repeat(MAX_SYMLINKS).as_ref());
+                false
+            }
             Ok(target) => {
                 path.links.push(path.on_host.clone());
                 path.pop();
                 path.continue_with(target.as_os_str().as_bytes(), rest);
-                Ok(true)
+                true
             }
             // This error means that the file exists, and is no symlink.
-            Err(error) => Ok(error.kind() == ErrorKind::InvalidInput),
+            Err(error) => error.kind() == ErrorKind::InvalidInput,
         }
     }
 }
@@ -183,6 +189,11 @@ impl ResolvedPath {
             (self.in_node, self.on_host) = ("/".into(), "/".into());
         }
         rest.extend(text.rsplit(|byte| *byte == b'/').map(|name| OsStr::from_bytes(name).to_owned()));
+    }
+
+    /// Returns whether `..` can be looked up here. That also works in a working directory that has been removed.
+    fn has_parent_entry(&self) -> bool {
+        self.on_host.join(".").exists() || self.host_bytes().ends_with(b" (deleted)")
     }
 
     fn pop(&mut self) {

@@ -24,9 +24,17 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
     // A bad address is left to the kernel.
     let given = path_in(&memory.read_bytes(address, length as usize).unwrap_or_default()).to_vec();
     let last_link = if number == libc::SYS_bind { LastLink::Entry } else { LastLink::Follow };
-    let resolved = supervisor.resolve_mounts(call.tid, Fd::CWD, &given, last_link)?;
+    let resolved = supervisor.resolve_mounts(call.tid, Fd::CWD, &given, last_link);
     let Some(resolved) = resolved.filter(|path| path.is_redirected) else { return Ok(()) };
-    let path = short_path(supervisor, call, &resolved)?;
+    let mut path = short_path(supervisor, call, &resolved)?;
+    // The kernel's name must tell which one the program has given.
+    let names = &supervisor.namespaces_mut().socket_names;
+    while number == libc::SYS_bind
+        && names.get(&path).is_some_and(|other| *other != given)
+        && fits(&[&path, &b"/"[..]].concat())
+    {
+        path.insert(0, b'/');
+    }
     let (msg_name, msg_namelen) = (call.stage(supervisor, &address_of(&path))?, address_of(&path).len() as u32);
     if let Some(header) = header {
         let copy = call.stage(supervisor, &Msghdr { msg_name, msg_namelen, ..header }.to_bytes())?;
@@ -43,7 +51,6 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
 
 /// Returns a path to the same file that fits into an address. A long one is reached through an fd of its directory.
 fn short_path(supervisor: &Supervisor, call: &mut KernelCall, path: &ResolvedPath) -> Result<Vec<u8>, Errno> {
-    let fits = |path: &[u8]| address_of(path).len() <= MAX_ADDRESS_BYTES;
     if fits(path.host_bytes()) {
         return Ok(path.host_bytes().to_vec());
     }
@@ -78,6 +85,10 @@ pub fn restore_address(supervisor: &mut Supervisor, call: &mut KernelCall) {
 /// Returns the path in a `sockaddr`. It is empty for another family and for an abstract name.
 fn path_in(address: &[u8]) -> &[u8] {
     address.strip_prefix(&FAMILY).and_then(|name| name.split(|byte| *byte == 0).next()).unwrap_or_default()
+}
+
+fn fits(path: &[u8]) -> bool {
+    address_of(path).len() <= MAX_ADDRESS_BYTES
 }
 
 fn address_of(path: &[u8]) -> Vec<u8> {

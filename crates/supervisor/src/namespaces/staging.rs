@@ -77,6 +77,11 @@ impl KernelCall {
         self.at_exit(move |supervisor, _| _ = supervisor.inject(tid).and_then(|mut it| it.syscall(number, &args)));
     }
 
+    /// Leaves more of the scratch area to the handler than usual.
+    pub fn skip_scratch_to(&mut self, offset: u64) {
+        self.free_offset = self.free_offset.max(offset);
+    }
+
     /// Copies bytes into the tracee for the duration of the syscall, and returns their address.
     pub fn stage(&mut self, supervisor: &Supervisor, bytes: &[u8]) -> Result<Address, Errno> {
         let (offset, length) = (self.free_offset, bytes.len() as u64);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::num::NonZeroI32;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use splitbrain_container::{EmulatedMounts, RawPath};
 
@@ -50,5 +50,19 @@ impl EmulatedNamespaces {
             queue_names: BTreeMap::new(),
             ipc_key_file: mounts.ipc_keys.clone(),
         }
+    }
+
+    /// Translates the path that `/proc` has for a shared memory segment or a message queue.
+    pub fn ipc_path_in_node(&self, path: &Path) -> Option<PathBuf> {
+        let text = path.to_str()?.strip_prefix('/')?;
+        let (name, remark) = text.split_at(text.find(' ').unwrap_or(text.len()));
+        let shown = match name.strip_prefix("SYSV") {
+            Some(key) => format!("SYSV{:08x}", self.node_keys.get(&u32::from_str_radix(key, 16).ok()?.cast_signed())?),
+            None => {
+                let (given, _) = self.queue_names.iter().find(|(_, on_host)| on_host.as_bytes() == name.as_bytes())?;
+                String::from_utf8_lossy(given).into_owned()
+            }
+        };
+        Some(format!("/{shown}{remark}").into())
     }
 }

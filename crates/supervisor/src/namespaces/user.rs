@@ -3,6 +3,7 @@
 use nix::libc;
 use rustix::io::Errno;
 use rustix::process::{getegid, geteuid};
+use rustix::thread::{CapabilitySet, capabilities};
 
 use crate::abi::Address;
 use crate::action::Handled;
@@ -34,7 +35,7 @@ pub fn host_ids() -> [u32; 2] {
 
 /// The syscalls that get or set a uid or a gid.
 pub fn ids(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let Some(id) = supervisor.emulated_id() else { return Ok(PassThrough) };
+    let Some(id) = supervisor.emulated_id() else { return refuse_hiding(supervisor, syscall) };
     let args = syscall.args();
     let set = |is_mapped: bool| if is_mapped { Ok(Return(0)) } else { Err(Errno::INVAL) };
     let are_mapped = |ids: &[u64]| ids.iter().all(|new| [id, UNCHANGED].contains(&(*new as u32)));
@@ -52,6 +53,31 @@ pub fn ids(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handle
         // `setfsuid` and `setfsgid` return the previous id.
         _ => Ok(Return(id.into())),
     }
+}
+
+/// Ends the run if root's program switches to ids under which the supervisor could no longer translate its paths.
+fn refuse_hiding(supervisor: &Supervisor, syscall: &Registers) -> Handled {
+    let ([uid, gid], args) = (host_ids(), syscall.args());
+    let (old, new) = match syscall.number() {
+        libc::SYS_setuid | libc::SYS_setfsuid => (uid, &args[..1]),
+        libc::SYS_setreuid => (uid, &args[..2]),
+        libc::SYS_setresuid => (uid, &args[..3]),
+        libc::SYS_setgid | libc::SYS_setfsgid => (gid, &args[..1]),
+        libc::SYS_setregid => (gid, &args[..2]),
+        libc::SYS_setresgid => (gid, &args[..3]),
+        _ => return Ok(PassThrough),
+    };
+    let own = capabilities(None)?.effective;
+    let could_hide =
+        own.intersects(CapabilitySet::SETUID | CapabilitySet::SETGID) && !own.contains(CapabilitySet::SYS_PTRACE);
+    if !could_hide || new.iter().all(|id| [old, UNCHANGED].contains(&(*id as u32))) {
+        return Ok(PassThrough);
+    }
+    supervisor.host_refusal.set(Some(
+        "the program switches to another user or group, whose processes root may not inspect here; start it as that \
+         user with the `run` option `user`, or use `docker run --cap-add SYS_PTRACE`",
+    ));
+    Err(Errno::PERM)
 }
 
 /// `setuid` and its kin, which stop on every host.

@@ -137,7 +137,9 @@ impl Supervisor {
     fn unix_rows(&mut self) -> BTreeMap<u64, String> {
         let fds = self.tasks.all_fds();
         let row = |(leader, fd): (Tid, _)| {
-            let dup = self.tasks[leader.as_pid()].threads.iter().find_map(|tid| self.dup_fd(*tid, fd))?;
+            let process = &self.tasks[leader.as_pid()];
+            let known = || process.descriptors.get(fd)?.dup.as_ref()?.try_clone().ok();
+            let dup = known().or_else(|| process.threads.iter().find_map(|tid| self.dup_fd(*tid, fd)))?;
             self.unix_row(&dup.into())
         };
         fds.filter_map(row).collect()

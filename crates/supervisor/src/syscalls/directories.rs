@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use nix::libc;
 use rustix::fs::{SeekFrom, seek, tell};
 use rustix::io::Errno;
-use splitbrain_container::{PROJECT_FOLDER, leads_to_machine};
+use splitbrain_container::{EmulatedMounts, FOLDER_OF_NODES, PROJECT_FOLDER, leads_to_machine};
 use splitbrain_disk::HostInode;
 
 use crate::abi::Plain as _;
@@ -131,6 +131,9 @@ impl Supervisor {
         entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let mut listing = vec![self.describe_entry(".".into(), &own)];
         let in_node = self.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
+        if in_node.as_deref().and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
+            entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
+        }
         let parent = self.through_mounts(in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
         listing.extend(fs::metadata(parent).map(|parent| self.describe_entry("..".into(), &parent)));
         for (name, entry) in entries {

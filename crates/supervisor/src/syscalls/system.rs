@@ -169,6 +169,8 @@ pub fn prctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             supervisor.kernel_signals.expect();
             Ok(PassThrough)
         }
+        // An undumpable process hides its working directory, and its paths would reach the host.
+        libc::PR_SET_DUMPABLE => Ok(Return(0)),
         // The supervisor traps `rdtsc`, and must go on doing so.
         libc::PR_GET_TSC => supervisor.memory(tid).write(arg, &libc::PR_TSC_ENABLE).map(|()| Return(0)),
         libc::PR_SET_TSC if arg == libc::PR_TSC_ENABLE as u64 => Ok(Return(0)),

@@ -125,7 +125,11 @@ const MMAP_RULES: &[&[Test]] = &[
 
 #[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
-    &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)]];
+    &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)],
+      &[is(0, PR_SET_DUMPABLE), is(1, 0)]];
+/// The last rule is for emulated namespaces.
+const PRCTL_TRAP: Trap =
+    Trap::Depending(|it| Trap::If(&PRCTL_RULES[..PRCTL_RULES.len() - usize::from(!it.emulates_namespaces)]));
 
 /// Defines `TABLE` from its rows, and `NAMES` from the constants in them.
 macro_rules! table {
@@ -264,7 +268,7 @@ table! {
     (&[SYS_unshare], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS | CLONE_NEWTIME)]], |_, _, _| Err(Errno::PERM))),
     (&[SYS_execve, SYS_execveat], file_stop(open::execve)),
     (&[SYS_exit, SYS_exit_group], stop(|_, _, _| Ok(PassThrough))),
-    (&[SYS_prctl], stop_if(PRCTL_RULES, system::prctl)),
+    (&[SYS_prctl], Class::Emulate { trap: PRCTL_TRAP, handler: system::prctl, cost: STOP_COST }),
     (&[SYS_fork, SYS_vfork, SYS_arch_prctl, SYS_personality, SYS_seccomp], Pass),
 
     // Pids and tids.

@@ -56,6 +56,7 @@ impl SupervisorMailbox {
             SupervisorEvent::DiskCall(_)
             | SupervisorEvent::DiskLoss(_)
             | SupervisorEvent::DiskOrderDone { .. }
+            | SupervisorEvent::HostRefused(_)
             | SupervisorEvent::LastPacket(_)
             | SupervisorEvent::Observed(_)
             | SupervisorEvent::SocketsClosed => {}
