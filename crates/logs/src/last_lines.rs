@@ -16,6 +16,8 @@ const ERROR_PREFIXES: [&str; 5] = ["panic: ", "fatal error: ", "error: ", "Error
 const FATAL_WORDS: [&str; 4] = ["fatal", "panic", "critical", "assertion"];
 /// Among how many last lines any other error counts. Servers survive many errors while there are faults.
 const RECENT_LINES: usize = 3;
+/// How many lines in a row may lack indentation within a stack trace.
+const MAX_LINES_BETWEEN_FRAMES: usize = 5;
 
 /// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
 /// place, also if other lines follow it: most runtimes end with a stack frame or their version.
@@ -69,6 +71,15 @@ pub fn last_error(log: &[&str]) -> Option<Range<usize>> {
     Some(index..index + 1 + usize::from(has_rest))
 }
 
+/// Returns the lines of the error whose stack trace fills a log from the line `first_shown` to its end, if there is one.
+#[must_use]
+pub fn error_above_stack(log: &[&str], first_shown: usize) -> Option<Range<usize>> {
+    let error = last_error(log).filter(|lines| lines.end <= first_shown)?;
+    // Go indents only every second line, and has a few lines between goroutines.
+    let has_frame = |lines: &[&str]| lines.iter().any(|line| line.starts_with([' ', '\t']));
+    log[error.end..].windows(MAX_LINES_BETWEEN_FRAMES + 1).all(has_frame).then_some(error)
+}
+
 fn names_error(line: &str) -> bool {
     let is_name = |word: &str| is_exception_class(word.trim_end_matches([':', ')']));
     // A stack frame of JavaScript or Java may contain the name of an error, and does not explain it.
@@ -82,6 +93,14 @@ fn names_error(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_is_found_above_a_long_stack_but_not_above_other_lines() {
+        let log = |rest: [&'static str; 2]| [vec!["ready", "panic: gap", "", "goroutine 1:"], rest.repeat(20)].concat();
+        let stack = log(["raft.commitTo(0x8e)", "\traft/log.go:237"]);
+        assert_eq!([20, 1].map(|first_shown| error_above_stack(&stack, first_shown)), [Some(1..2), None]);
+        assert_eq!(error_above_stack(&log(["request", "response"]), 20), None);
+    }
 
     #[test]
     fn the_error_line_is_the_most_severe_or_else_the_last() {

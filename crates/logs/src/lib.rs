@@ -7,5 +7,5 @@ mod last_lines;
 mod traceback;
 
 pub use certificate_errors::{file_has_validity_error, has_validity_error};
-pub use last_lines::{error_line, last_error, last_output};
+pub use last_lines::{error_above_stack, error_line, last_error, last_output};
 pub use traceback::{exception_in, exception_in_file, running_frame_in};

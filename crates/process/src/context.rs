@@ -11,6 +11,7 @@ use splitbrain_sim::cluster::{Interruption, Runtime};
 
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
+use crate::log_tail::LogTail;
 use crate::shims::ShimFiles;
 
 /// The settings of successive runs. Clones share what these learn about programs.
@@ -21,6 +22,7 @@ pub(super) struct LaunchContext {
     pub step_limit: Duration,
     pub interruption: Interruption,
     pub time_mode: TimeMode,
+    pub log_tail: LogTail,
     /// The name of the bug that built-in servers have.
     pub planted_bug: Option<&'static str>,
     /// The number of this thread, if several threads execute runs at the same time.

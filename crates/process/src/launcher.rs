@@ -203,6 +203,7 @@ impl Launcher {
         let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.context.interruption.clone());
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.log_length = log_length;
+        pipes.log_tail = self.context.log_tail;
         Ok(pipes)
     }
 

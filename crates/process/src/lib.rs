@@ -14,6 +14,7 @@
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
+//!   `log_tail.rs` reads the end of its log.
 //! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
@@ -30,6 +31,7 @@ mod hash_seed;
 mod idle;
 mod launcher;
 mod listener;
+mod log_tail;
 mod moved_files;
 mod networked;
 mod node_line;
@@ -53,8 +55,8 @@ mod watchdog;
 pub use context::TimeMode;
 pub use cpus::keep_to_processor;
 pub use launcher::{Confinement, fix_environment};
+pub use log_tail::last_lines;
 pub use moved_files::SAVED_FILES;
-pub use pipes::last_lines;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use signals::listen_for_signals;

@@ -31,11 +31,10 @@ use splitbrain_sim::cluster::{
 use crate::activity::computes_below;
 use crate::cpus::allowed_cpus;
 use crate::listener::ListenerMonitor;
+use crate::log_tail::{LogTail, MAX_TAIL_BYTES};
 use crate::node_process::NodeProcess;
 use crate::watchdog::Watchdog;
 
-/// The most bytes of a log that are read for its last lines.
-const STDERR_TAIL_BYTES: u64 = 64 * 1024;
 /// How long a pipe may be silent until the master checks whether the process is still alive, in milliseconds.
 const SILENCE_MS: u16 = (limits::LISTENER_POLL.0 / 1_000) as u16;
 /// How long a process may take to end after it has closed its pipe, in wall time.
@@ -66,6 +65,7 @@ pub struct NodePipes {
     log: Option<File>,
     /// The length of the log at the end of the last step, or at the start of the process.
     pub log_length: u64,
+    pub log_tail: LogTail,
     /// The beginning of the last line that the node was given, which errors quote. Empty before the first line.
     given: Vec<u8>,
     /// The length of that whole line.
@@ -108,6 +108,7 @@ impl NodePipes {
             stderr,
             log: None,
             log_length: 0,
+            log_tail: LogTail::default(),
             given: Vec::new(),
             given_length: 0,
             watchdog,
@@ -553,7 +554,7 @@ impl NodePipes {
             self.log = Some(log);
         }
         let (log, mut bytes) = (self.log.as_ref()?, Vec::new());
-        log.take(STDERR_TAIL_BYTES).read_to_end(&mut bytes).ok().filter(|length| *length > 0)?;
+        log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes).ok().filter(|length| *length > 0)?;
         text.push_str(&String::from_utf8_lossy(&bytes));
         let end = log.metadata().ok()?.len();
         let start = std::mem::replace(&mut self.log_length, end);
@@ -567,7 +568,7 @@ impl HostedProcess for NodePipes {
     }
 
     fn last_log_lines(&self, offset: u64) -> Vec<String> {
-        last_lines(&self.stderr, offset)
+        self.log_tail.read(&self.stderr, offset)
     }
 
     fn full_disk(&self) -> Option<SystemError> {
@@ -598,22 +599,4 @@ impl Drop for NodePipes {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-/// Returns the last lines of a log that follow the byte `start`.
-#[must_use]
-pub fn last_lines(log: &Path, start: u64) -> Vec<String> {
-    // An error is ignored, so that it does not hide the one that these lines are to explain.
-    read_tail(log, start).unwrap_or_default()
-}
-
-fn read_tail(path: &Path, start: u64) -> io::Result<Vec<String>> {
-    let mut file = File::open(path)?;
-    let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(STDERR_TAIL_BYTES).max(start)))?;
-    let mut tail = Vec::new();
-    file.take(STDERR_TAIL_BYTES).read_to_end(&mut tail)?;
-    let text = String::from_utf8_lossy(&tail);
-    let lines: Vec<_> = text.lines().map(|line| Quoted::new(line.as_bytes()).to_string()).collect();
-    Ok(lines[lines.len().saturating_sub(limits::STDERR_LINES_SHOWN)..].to_vec())
 }

@@ -37,6 +37,7 @@ use crate::cpus::{on_all_cpus, pin_to_current_cpu, pin_to_nth_cpu, unpin};
 use crate::file_times::FileTimesJournal;
 use crate::launcher::{Confinement, Launcher, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
+use crate::log_tail::LogTail;
 use crate::moved_files::NodeDirectories;
 use crate::networked::{HostsFile, NetworkedHost, StartedNode};
 use crate::node_process::NodeProcess;
@@ -110,6 +111,13 @@ impl Processes {
     #[must_use]
     pub fn with_idle_nodes(mut self) -> Self {
         self.context.idle = Some(Rc::default());
+        self
+    }
+
+    /// Lets a failure quote the error of a program even if a long stack trace follows that. This changes transcripts.
+    #[must_use]
+    pub fn quoting_errors(mut self) -> Self {
+        self.context.log_tail = LogTail::WithError;
         self
     }
 

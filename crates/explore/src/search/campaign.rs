@@ -132,7 +132,8 @@ impl Campaign<'_> {
         match self.new_processes() {
             Ok((directory, processes)) => {
                 let processes = if self.jobs > 1 { processes.for_worker(worker) } else { processes };
-                let runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
+                let runner =
+                    ProgramRunner::new(processes.with_idle_nodes().quoting_errors(), directory, self.interruption);
                 Box::new(move |seed| search.run_seed(&runner, seed))
             }
             Err(error) => {
@@ -151,7 +152,7 @@ impl Campaign<'_> {
 
     fn program_runner(&self) -> Result<ProgramRunner, SystemError> {
         let (directory, processes) = self.new_processes()?;
-        Ok(ProgramRunner::new(processes, directory, self.interruption))
+        Ok(ProgramRunner::new(processes.quoting_errors(), directory, self.interruption))
     }
 
     /// Shrinks a schedule that has failed, and saves its script.
