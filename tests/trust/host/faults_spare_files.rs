@@ -131,7 +131,8 @@ fn faults_of_nodes_that_report_their_writes_spare_the_files() {
 #[needs(root, setpriv, ptrace)]
 #[test]
 fn a_crash_undoes_nothing_behind_a_link() {
-    for (link, left) in [("ln ada/f {data}/f", "old"), ("rmdir {data}; ln -s $PWD/ada {data}", "new")] {
+    // `{data}` is a mount. Only an emulated one admits a hard link, and only to an open file.
+    for (link, left) in [("ln -L /dev/stdin {data}/f < ada/f", "old"), ("rmdir {data}; ln -s $PWD/ada {data}", "new")] {
         let script = format!(
             "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c '{link}; sync'\"\nkill s1\nrestart s1\n\
              exec s1 \"sh -c 'echo new > {{data}}/f'\"\ncrash s1\nrestart s1\nexec s1 \"grep -q {left} {{data}}/f\"\n"
