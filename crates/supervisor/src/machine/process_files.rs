@@ -298,11 +298,11 @@ fn mappings(supervisor: &Supervisor, task: Task) -> impl Iterator<Item = (String
         let path = supervisor.path_in_node(mapping.path.unwrap_or_default().into()).display().to_string();
         let name = path.rsplit('/').next().unwrap_or_default();
         // The inode number of a System V segment is its id, and that of the first one in a namespace is 0.
-        let mut segments = supervisor.ipc_ids.0[IpcKind::SharedMemory as usize].iter();
-        let is_emulated_segment = supervisor.namespaces.is_some() && path.starts_with("/SYSV");
-        let is_zero = match is_emulated_segment {
-            true => segments.next().is_some_and(|first| first.real_id as u64 == inode),
-            false => inode == 0,
+        let segments = &supervisor.ipc_ids.0[IpcKind::SharedMemory as usize];
+        let is_zero = if supervisor.namespaces.is_some() && path.starts_with("/SYSV") {
+            segments.first().is_some_and(|first| first.real_id as u64 == inode)
+        } else {
+            inode == 0
         };
         let file = if is_zero { "00:00 0".to_owned() } else { format!("08:00 {}", number_of_name(name)) };
         let start = format!("{:08x}-{:08x} {access} {offset:08x} {file} ", addresses.start, addresses.end);

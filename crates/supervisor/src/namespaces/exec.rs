@@ -21,6 +21,8 @@ use crate::state::Supervisor;
 /// The kernel's limits: how much of a script it reads, and how many scripts may be each other's interpreters.
 const HEAD_BYTES: u64 = 256;
 const MAX_SCRIPTS: usize = 5;
+/// Room for the option that `spin/runtimes.rs` inserts.
+const MAX_OPTION_BYTES: u64 = 256;
 /// More pointers than fit into the kernel's limit for arguments.
 const MAX_ARGUMENTS: u64 = 1 << 20;
 
@@ -53,7 +55,7 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
     if argv == supervisor.scratch(tid) {
         // The handler has put the pointers there, and after them the option that it has inserted.
         let option = read_pointers(supervisor.memory(tid), argv)?[1];
-        call.skip_scratch_to(option - argv + HEAD_BYTES);
+        call.skip_scratch_to(option - argv + MAX_OPTION_BYTES);
     }
     if words.len() > 1 {
         replace_first_argument(supervisor, call, index + 1, &words)?;

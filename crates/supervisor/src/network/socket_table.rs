@@ -12,7 +12,6 @@ use splitbrain_core::ip::octets_of;
 use splitbrain_disk::HostInode;
 use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState};
 
-use crate::ids::Tid;
 use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_igmp, proc_igmp6, proc_ipv6_route, proc_route};
 use crate::state::Supervisor;
@@ -135,14 +134,15 @@ impl Supervisor {
 
     /// Returns the lines for the `AF_UNIX` sockets that processes have open, by inode number.
     fn unix_rows(&mut self) -> BTreeMap<u64, String> {
-        let fds = self.tasks.all_fds();
-        let row = |(leader, fd): (Tid, _)| {
+        let mut rows = BTreeMap::new();
+        for (leader, fd) in self.tasks.all_fds() {
             let process = &self.tasks[leader.as_pid()];
-            let known = || process.descriptors.get(fd)?.dup.as_ref()?.try_clone().ok();
-            let dup = known().or_else(|| process.threads.iter().find_map(|tid| self.dup_fd(*tid, fd)))?;
-            self.unix_row(&dup.into())
-        };
-        fds.filter_map(row).collect()
+            let known = process.descriptors.get(fd).and_then(|file| file.dup.as_ref()?.try_clone().ok());
+            if let Some(dup) = known.or_else(|| process.threads.iter().find_map(|tid| self.dup_fd(*tid, fd))) {
+                rows.extend(self.unix_row(&dup.into()));
+            }
+        }
+        rows
     }
 
     fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
