@@ -21,10 +21,10 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use mimalloc::MiMalloc;
-use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::unistd::Pid;
 use splitbrain_core::base::{Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceHash};
+use splitbrain_host::platform::platform;
 use splitbrain_process::Processes;
 use splitbrain_record::{RecordDestination, RunRecord};
 use splitbrain_script::{Source, parse};
@@ -51,7 +51,7 @@ fn main() {
     println!("load before: {}", fs::read_to_string("/proc/loadavg").unwrap_or_default().trim());
     let script = load(&puts(2_000));
     let folder = tempfile::tempdir().expect("a folder");
-    let processors = sched_getaffinity(Pid::from_raw(0)).expect("the processors of this thread");
+    let processors = platform().cpus_of(Pid::from_raw(0));
     // Creating a spawner pins this thread to a processor. The raw children and the nodes inherit that.
     drop(spawner(Home::Processes, folder.path().to_owned()));
     let together = load(&puts_together(400));
@@ -74,7 +74,7 @@ fn main() {
     measure("in-process events, with text", "/s", || events_a_second(&script, Home::Memory, Follower::Hash));
     measure("in-process events, with the record", "/s", || events_a_second(&script, Home::Memory, Follower::Record));
     // A new process chooses its processor itself, so the pinning ends here.
-    sched_setaffinity(Pid::from_raw(0), &processors).expect("the processors that this thread had");
+    platform().set_cpus(Pid::from_raw(0), &processors);
     let first_put = write_script(folder.path(), "first-put.txt", &format!("{}put 6 a 1\n", cluster()));
     let two_thousand = write_script(folder.path(), "puts.txt", &puts(2_000));
     let course = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/cs380d/input4.txt");

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-use crate::support::python::program_paths;
+use crate::support::python::common_variables;
 
 /// A script that passes, and prints `a:1`.
 pub const SMALL: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nprintStore 0\n";
@@ -75,7 +75,7 @@ impl Folder {
     /// `master test` with these arguments, to be started.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
-        command.current_dir(self.path()).envs(program_paths()).env("TMPDIR", self.temporary.path());
+        command.current_dir(self.path()).envs(common_variables()).env("TMPDIR", self.temporary.path());
         for variable in ["CI", "TF_BUILD", "GITHUB_STEP_SUMMARY", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"] {
             command.env_remove(variable);
         }

@@ -6,6 +6,7 @@ mod foreign_disks;
 mod foreign_nodes;
 mod maelstrom;
 mod orphans;
+mod portable;
 mod python_raft;
 mod real_time;
 mod wall_limit;

@@ -14,8 +14,11 @@ use std::{fs, process};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;
+use test_needs::needs;
 
-use crate::support::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill, master_in};
+use crate::support::files::repository_view;
+use crate::support::hosts::master_on;
 use crate::support::waiting::{holds_within, wait_until};
 
 /// How long processes may take to end after the master was killed.
@@ -48,6 +51,10 @@ impl Midway {
     /// Starts a run with an included server and client, with `node` as s2, then these lines, and a last node that never
     /// answers.
     fn with(node: &str, lines: &str) -> Self {
+        Self::started_by(master_in(repository_view()), node, lines)
+    }
+
+    fn started_by(mut master: process::Command, node: &str, lines: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let mark = mark(node);
         let [started, reached] = ["started", "reached"].map(|name| folder.path().join(name));
@@ -56,7 +63,7 @@ impl Midway {
             run_line(node, &mark, &started),
             run_line("stalls", &mark, &reached)
         );
-        let run = Run::start(&[], script);
+        let run = Run::begin(&mut master, script);
         wait_until("the run stands still", || reached.exists());
         Self::of(run, mark, folder)
     }
@@ -188,6 +195,7 @@ fn title(process: i32) -> String {
     [read("comm").trim_end(), &read("cmdline").replace('\0', " ")].join(" ")
 }
 
+#[needs(linux)]
 #[test]
 fn each_node_leads_a_process_group() {
     let Midway { run, cluster, _folder } = Midway::with("starts_a_child", "");
@@ -200,6 +208,7 @@ fn each_node_leads_a_process_group() {
 }
 
 /// The manual finds a program by the name of its guard.
+#[needs(linux)]
 #[test]
 fn nodes_and_guards_are_children_of_the_master_with_their_names() {
     let midway = Midway::with("starts_a_child", "");
@@ -212,32 +221,38 @@ fn nodes_and_guards_are_children_of_the_master_with_their_names() {
 
 // SIGKILL of the master in the middle of a run.
 
+#[needs(linux)]
 #[test]
 #[ignore = "slow"]
 fn nodes_of_ours_die_with_the_master() {
     Midway::of_ours().kill();
 }
 
+#[needs(linux)]
 #[test]
 fn a_child_of_a_node_dies_with_the_master() {
     Midway::with("starts_a_child", "").kill();
 }
 
+#[needs(linux)]
 #[test]
 fn a_process_in_a_session_of_its_own_dies_with_the_master() {
     Midway::with("starts_a_session", "").kill();
 }
 
+#[needs(linux)]
 #[test]
 fn a_daemon_dies_with_the_master() {
     Midway::with("starts_a_daemon", "").kill();
 }
 
+#[needs(linux)]
 #[test]
 fn processes_that_go_on_starting_others_die_with_the_master() {
     Midway::with("starts_many", "").kill();
 }
 
+#[needs(linux)]
 #[test]
 fn a_node_that_ignores_sigterm_and_the_end_of_its_input_dies_with_the_master() {
     Midway::with("stubborn", "").kill();
@@ -245,6 +260,7 @@ fn a_node_that_ignores_sigterm_and_the_end_of_its_input_dies_with_the_master() {
 
 // Other ends.
 
+#[needs(linux)]
 #[test]
 fn a_server_that_is_killed_leaves_nothing_while_the_run_goes_on() {
     let midway = Midway::with("starts_a_daemon", "killServer 2\n");
@@ -254,6 +270,7 @@ fn a_server_that_is_killed_leaves_nothing_while_the_run_goes_on() {
     assert!(!left.values().any(is_its), "it lived on: {left:#?}");
 }
 
+#[needs(linux)]
 #[test]
 fn an_interrupted_master_leaves_nothing() {
     for signal in ["INT", "TERM", "HUP"] {
@@ -263,6 +280,7 @@ fn an_interrupted_master_leaves_nothing() {
     }
 }
 
+#[needs(linux)]
 #[test]
 fn a_run_that_fails_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -271,6 +289,7 @@ fn a_run_that_fails_leaves_nothing() {
 }
 
 /// The processes below a killed guard become children of the master, which ends them with the run.
+#[needs(linux)]
 #[test]
 fn a_guard_that_is_killed_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -280,6 +299,7 @@ fn a_guard_that_is_killed_leaves_nothing() {
 }
 
 /// A guard can end its processes only while it runs, so the master continues a stopped one.
+#[needs(linux)]
 #[test]
 fn a_guard_that_is_stopped_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -288,6 +308,7 @@ fn a_guard_that_is_stopped_leaves_nothing() {
     midway.end(130);
 }
 
+#[needs(linux)]
 #[test]
 fn the_end_of_a_run_leaves_nothing() {
     for node in ["starts_a_session", "starts_a_daemon", "starts_many"] {
@@ -297,4 +318,26 @@ fn the_end_of_a_run_leaves_nothing() {
         let cluster = Cluster { master: run.process(), mark, known: BTreeMap::new() };
         Midway { run, cluster, _folder: folder }.end(0);
     }
+}
+
+// Without a subreaper and a parent-death signal, as on macOS.
+
+#[needs(cc, ptrace, "/bin/ps")]
+#[test]
+fn on_the_portable_platform_nothing_outlives_a_killed_master() {
+    for node in ["starts_a_child", "starts_a_session", "starts_a_daemon", "starts_many", "stubborn"] {
+        Midway::started_by(master_on("posix", repository_view()), node, "").kill();
+    }
+}
+
+#[needs(cc, ptrace, "/bin/ps")]
+#[test]
+fn on_the_portable_platform_the_master_ends_what_a_killed_guard_has_left() {
+    let Midway { run, cluster, _folder } =
+        Midway::started_by(master_on("posix", repository_view()), "starts_a_daemon", "");
+    kill(cluster.process("master s2 "), "KILL");
+    kill(cluster.process("master s3 "), "KILL");
+    assert_eq!(run.end().status.code(), Some(3));
+    holds_within(DEATH_WALL_LIMIT, || cluster.left().is_empty());
+    cluster.assert_nothing_left();
 }

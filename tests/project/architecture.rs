@@ -92,6 +92,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "thread::sleep",
         &[
             "crates/container/src/removal.rs",
+            "crates/host/src/platform/posix",
             "crates/process/src/listener.rs",
             "crates/process/src/pipes.rs",
             "crates/process/src/signals.rs",
@@ -105,12 +106,13 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "time::Duration",
         &[
             "crates/container",
+            "crates/host/src/platform/posix",
             "crates/explore/src/search/processes.rs",
             "crates/process",
             "crates/realtime",
             "crates/sim/src/cluster/hosts",
             "crates/supervisor",
-            "crates/sys/src/cpu_clocks.rs",
+            "crates/sys/src/linux/cpu_clocks.rs",
             "crates/console",
             "crates/golden",
             "crates/grade",
@@ -118,7 +120,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "src/bin",
         ],
     ),
-    ("getrandom::", &["crates/realtime/src/system.rs"]),
+    ("getrandom::", &["crates/host/src/platform/posix/descendants.rs", "crates/realtime/src/system.rs"]),
     ("thread_rng", &[]),
     ("RandomState", &[]),
     ("HashMap", &[]),
@@ -436,6 +438,14 @@ fn few_items_are_hidden_from_the_documentation() {
 fn little_code_depends_on_the_feature_programs() {
     let conditions = lines_where(source_files(), |_, line| line.contains(r#"feature = "programs""#));
     assert!(conditions.len() <= 10, "at most 10 conditions may name the feature `programs`: {conditions:#?}");
+}
+
+/// Elsewhere, a condition may only leave out a whole module or crate, or replace a single syscall.
+#[test]
+fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
+    let is_condition = |file: &SourceFile, line: &str| line.contains("target_os") && !file.name.contains("/platform/");
+    let conditions = lines_where(source_files(), is_condition);
+    assert!(conditions.len() <= 25, "add a method to `Platform` instead: {conditions:#?}");
 }
 
 #[test]

@@ -9,20 +9,17 @@ use test_needs::needs;
 
 use super::setup::{master_after, stdout_of};
 use crate::support::binary::{Run, golden, kill};
-use crate::support::hosts::RESTRICT;
+use crate::support::hosts::{RESTRICT, master_on};
 use crate::support::waiting::wait_until;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/hosts");
 
 fn start_on(host: &str, script: &str) -> Run {
-    let mut master = master_after(&format!("exec \"$RESTRICT\" {host}"), Path::new(PROGRAMS));
-    Run::begin(master.env("RESTRICT", &*RESTRICT).arg("-v"), script)
+    Run::begin(master_on(host, Path::new(PROGRAMS)).args(["--time", "virtual", "-v"]), script)
 }
 
 fn subcommand_on(host: &str, directory: &Path, arguments: &str) -> Output {
-    let mut command = std::process::Command::new(&*RESTRICT);
-    command.args([host, env!("CARGO_BIN_EXE_master")]).args(arguments.split(' ')).current_dir(directory);
-    Run::begin(&mut command, "").end()
+    Run::begin(master_on(host, directory).args(arguments.split(' ')), "").end()
 }
 
 fn on_idle_server(user: &str, commands: &str) -> String {
@@ -87,6 +84,18 @@ fn temporary_files_have_the_same_names_under_address_randomization() {
     assert!(expected.lines().any(|line| line.contains("/tmp/") && found.contains(line)), "{expected}{found}");
 }
 
+#[needs(cc, ptrace)]
+#[test]
+fn random_addresses_are_a_gap_until_the_user_accepts_them() {
+    for (value, passes) in [("", false), ("1", true)] {
+        let mut master = master_on("aslr", Path::new(PROGRAMS));
+        master.arg("--deny-warnings").env("SPLITBRAIN_ALLOW_ASLR", value);
+        let output = Run::begin(&mut master, on_idle_server("app", "")).end();
+        assert_eq!(output.status.success(), passes, "{}", golden(&output));
+        assert_eq!(golden(&output).contains("accept this with SPLITBRAIN_ALLOW_ASLR=1"), !passes);
+    }
+}
+
 #[needs(cc, root, setpriv, ptrace)]
 #[test]
 fn a_switch_of_the_user_that_root_cannot_follow_is_blamed_on_the_host() {
@@ -128,7 +137,7 @@ fn doctor_names_what_a_host_lacks() {
     }
 }
 
-#[needs(cc)]
+#[needs(cc, ptrace)]
 #[test]
 fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
     let directory = tempdir().unwrap();

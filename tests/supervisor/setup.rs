@@ -5,8 +5,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-use crate::support::binary::{Run, golden};
-use crate::support::python::program_paths;
+use crate::support::binary::{Run, golden, launcher_in};
 
 /// The start of a script whose nodes only run what `exec` gives them.
 pub const IDLE_SERVERS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n";
@@ -23,9 +22,8 @@ pub fn directory_with(compiler: &[&str], source: &str) -> TempDir {
 
 /// Returns the command for `master` in virtual time. `launch` is shell code that ends with `exec` or a wrapper.
 pub fn master_after(launch: &str, directory: &Path) -> Command {
-    let mut command = Command::new("sh");
+    let mut command = launcher_in("sh", directory);
     command.args(["-c", &format!("{launch} \"$@\""), "sh", env!("CARGO_BIN_EXE_master"), "--time", "virtual"]);
-    command.current_dir(directory).envs(program_paths()).env_remove("CI").env_remove("TF_BUILD").env("COLUMNS", "0");
     command
 }
 

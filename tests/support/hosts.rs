@@ -4,7 +4,17 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-/// The launcher `restrict HOST COMMAND...`, which is built from `restrict.c`. A test that uses it needs `cc`.
+use crate::support::binary::launcher_in;
+
+/// Returns the command for `master` on an imitated host.
+pub fn master_on(host: &str, directory: &Path) -> Command {
+    let mut command = launcher_in(&*RESTRICT, directory);
+    command.args([host, env!("CARGO_BIN_EXE_master")]);
+    command
+}
+
+/// The launcher `restrict HOST COMMAND...`, which is built from `restrict.c`. A test that uses it needs `cc`, and
+/// `ptrace` for x86-64 Linux.
 pub static RESTRICT: LazyLock<PathBuf> = LazyLock::new(|| {
     let launcher = Path::new(env!("CARGO_TARGET_TMPDIR")).join("restrict");
     // Under nextest, several processes build it at once.

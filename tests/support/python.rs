@@ -24,10 +24,10 @@ pub fn search_path() -> &'static str {
     &PATH
 }
 
-/// Returns the variables by which programs and their libraries are found. Cargo's `LD_LIBRARY_PATH` would cost every
-/// supervised process more than a hundred trapped syscalls.
-pub fn program_paths() -> [(&'static str, &'static str); 2] {
-    [("PATH", search_path()), ("LD_LIBRARY_PATH", "")]
+/// Returns the environment of every `master`. Cargo's `LD_LIBRARY_PATH` would cost every supervised process more than a
+/// hundred trapped syscalls. The warning about addresses would be in most outputs in a container.
+pub fn common_variables() -> [(&'static str, &'static str); 3] {
+    [("PATH", search_path()), ("LD_LIBRARY_PATH", ""), ("SPLITBRAIN_ALLOW_ASLR", "1")]
 }
 
 static INTERPRETER: LazyLock<Option<String>> = LazyLock::new(|| {

@@ -21,7 +21,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::python::program_paths;
+use crate::support::python::common_variables;
 
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// The arguments that grade the submission `ada` with the scripts in `hw`.
@@ -62,7 +62,7 @@ impl Workspace {
         let mut command = Command::new(program);
         command
             .current_dir(self.path())
-            .envs(program_paths())
+            .envs(common_variables())
             .env("TMPDIR", self.path().join("tmp"))
             .env("COLUMNS", "0");
         command

@@ -19,6 +19,8 @@ use nix::unistd::dup2_stdin;
 const ESCAPE: u8 = 0x1b;
 /// The size of a terminal's input queue.
 const READ_BYTES: usize = 4_096;
+/// The pause before another attempt, where `poll` cannot tell when that will succeed.
+const RETRY_MS: u8 = 5;
 
 /// The relay of standard input. Clones share it.
 #[derive(Clone)]
@@ -89,7 +91,11 @@ impl Shared {
             if let Some(&first) = unsent.front() {
                 // The editor tells an escape sequence from the key Esc by whether another byte is there already.
                 let length = if first == ESCAPE { unsent.len().min(2) } else { 1 };
-                self.sender.send(&unsent.drain(..length).collect::<Vec<_>>())?;
+                match self.sender.send(&unsent.make_contiguous()[..length]) {
+                    // On macOS a full datagram socket counts as writable, and does not block.
+                    Err(error) if error.raw_os_error() == Some(Errno::ENOBUFS as i32) => pause(stopped),
+                    sent => drop(unsent.drain(..sent?)),
+                }
             } else if is_ready(PollFd::new(self.terminal.as_fd(), PollFlags::POLLIN), stopped)? {
                 let mut bytes = [0; READ_BYTES];
                 match (&self.terminal).read(&mut bytes)? {
@@ -107,11 +113,21 @@ fn is_ready(file: PollFd<'_>, stopped: &PipeReader) -> io::Result<bool> {
     let mut files = [file, PollFd::new(stopped.as_fd(), PollFlags::POLLIN)];
     loop {
         match poll(&mut files, PollTimeout::NONE) {
+            Ok(_) if files[1].any() == Some(false) && is_idle_without_poll(&files[0]) => pause(stopped),
             Ok(_) => return Ok(files[1].any() == Some(false)),
             Err(Errno::EINTR) => {}
             Err(error) => return Err(error.into()),
         }
     }
+}
+
+/// Returns whether a file has no input, and `poll` cannot wait for it. That is so for `/dev/tty` on macOS.
+fn is_idle_without_poll(file: &PollFd<'_>) -> bool {
+    file.revents() == Some(PollFlags::POLLNVAL) && rustix::io::ioctl_fionread(file) == Ok(0)
+}
+
+fn pause(stopped: &PipeReader) {
+    let _ = poll(&mut [PollFd::new(stopped.as_fd(), PollFlags::POLLIN)], RETRY_MS);
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use nix::fcntl::OFlag;
 use nix::sys::termios::{SetArg, Termios, tcgetattr, tcsetattr};
-use nix::unistd::dup2_stdout;
+use nix::unistd::{dup2_stdout, ttyname};
 use rustyline::ExternalPrinter;
 use splitbrain_core::base::{SystemError, limits};
 use splitbrain_core::wire::printed;
@@ -139,7 +139,8 @@ pub fn redirect_output_to_terminal() -> Result<Option<File>, SystemError> {
     }
     let own = io::stdout().as_fd().try_clone_to_owned();
     // The terminal is opened again, because standard input may be open for reading only.
-    let terminal = File::options().write(true).custom_flags(OFlag::O_NOCTTY.bits()).open("/proc/self/fd/0");
+    let path = ttyname(io::stdin()).unwrap_or_else(|_| "/dev/fd/0".into());
+    let terminal = File::options().write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(path);
     let exchanged = own.and_then(|own| {
         dup2_stdout(terminal?)?;
         Ok(Some(File::from(own)))

@@ -1,12 +1,12 @@
 //! The command lines by which this program starts itself as a node or as a helper process of nodes: `master node
 //! --parent PROCESS …`.
 
-use std::ffi::{CString, OsStr};
+use std::ffi::OsStr;
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use nix::sys::prctl::set_name;
+use splitbrain_host::platform::platform;
 
 /// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory, so
 /// that they start sooner. Guards do not get them, because programs of users would inherit them.
@@ -30,18 +30,10 @@ pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {
     command
 }
 
-/// Gives this process the first word of its command line as its name in lists of processes. The kernel names a process
-/// after its file, which for all nodes is `/proc/self/exe`.
-pub fn name_this_process() {
-    let name = std::env::args_os().next().unwrap_or_default();
-    // An error is ignored: the name is only shown to people.
-    let _ = CString::new(name.into_encoded_bytes()).map(|name| set_name(&name));
-}
-
 /// Returns a command that runs the program of this process as a node process, which ends when the process `parent`
 /// ends. `parent` is 0 for the first process of a PID namespace, which sees its parent by that pid.
-pub(super) fn own_command(parent: u32) -> Command {
-    let mut command = node_command("/proc/self/exe", parent);
+pub fn own_command(parent: u32) -> Command {
+    let mut command = node_command(platform().own_program(), parent);
     command.arg0(std::env::args_os().next().unwrap_or_default());
     command
 }

@@ -12,7 +12,7 @@ use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
 
 use crate::config::RawPath;
-use crate::namespaces::NodeNamespaces;
+use crate::node_namespaces::NodeNamespaces;
 use crate::node_user::HOME_FOLDER;
 use crate::private_folders::{
     FOLDER_OF_NODES, HOME_IN_TMP, MACHINE, PRIVATE_DIRECTORIES, PROJECT_FOLDER, RunSkeleton, host_directory_of,
@@ -29,7 +29,7 @@ pub struct EmulatedMounts {
     pub private: [RawPath; 3],
     /// Whether `/tmp` is new. The other two always are.
     pub is_first_start: bool,
-    /// The file for the node's [`HostIpcKey`](crate::HostIpcKey)s.
+    /// The file for the node's `HostIpcKey`s.
     pub ipc_keys: RawPath,
 }
 

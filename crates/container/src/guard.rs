@@ -6,41 +6,31 @@
 //! with its exit status, or by its signal.
 //!
 //! The guard kills every process below itself when the program ends, when the master tells it to, and when its parent
-//! is gone. It is a subreaper, so it also finds processes that left the program's group or session, or whose own parent
-//! has ended.
+//! is gone. That includes processes that left the program's group or session, or whose own parent has ended.
 //!
-//! Deliberately missing: a reaction to SIGKILL, which the guard cannot catch. The kernel then kills the program, and
-//! the master adopts the other processes.
+//! Deliberately missing: a reaction to SIGKILL, which the guard cannot catch. The master then kills what is left.
 
-use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::fs::File;
 use std::io;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{ExitCode, ExitStatus, exit};
 
-use nix::sched::{sched_getaffinity, sched_setaffinity};
-use nix::sys::personality::{self, Persona};
-use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_thp_disable};
 use nix::sys::signal::{SigSet, Signal, killpg};
-use nix::sys::wait::{Id, WaitStatus, waitid};
-use nix::unistd::{Pid, dup2_stdin, dup2_stdout, gettid, setpgid};
+use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
 use splitbrain_core::wire::supervisor::NOT_STARTED;
-use splitbrain_sys::{ForkResult, fork};
+use splitbrain_host::platform::{ProcessMark, platform};
 
-use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::command::program_command;
 use crate::config::RawPath;
-use crate::ipc_keys::remove_listed_objects;
-use crate::namespaces::{NodeNamespaces, enter_private_folders, start_with_device};
-use crate::process_tree::{PEEK, end_children, exit_status, follow, follow_parent, reap_all_but};
+use crate::node_namespaces::NodeNamespaces;
+use crate::process_tree::{exit_status, follow, has_ended};
 
-/// The signal that ends a guard and all processes below it. It comes from the master, or from the kernel when the
+/// The signal that ends a guard and all processes below it. It comes from the master, or when the
 /// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
 /// then.
 pub const END: Signal = Signal::SIGUSR1;
@@ -55,6 +45,8 @@ pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
 pub struct GuardConfig {
     /// The thread on whose CPUs the program runs after [`JOIN_PROCESSOR`].
     pub master_thread: i32,
+    /// How the processes of the program are recognized where no subreaper collects them.
+    pub mark: ProcessMark,
     /// What it starts.
     pub guarded: Guarded,
     /// The namespaces that it creates for that.
@@ -67,14 +59,20 @@ impl GuardConfig {
     /// Returns the configuration of a guard without namespaces, which the calling thread starts.
     #[must_use]
     pub fn new(guarded: Guarded) -> Self {
-        Self { master_thread: gettid().as_raw(), guarded, namespaces: None, ipc_keys: None }
+        Self {
+            master_thread: platform().thread_id(),
+            mark: ProcessMark::unique(),
+            guarded,
+            namespaces: None,
+            ipc_keys: None,
+        }
     }
 }
 
 /// What a guard starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Guarded {
-    /// A program under test, which keeps only [`SERVER_CAPABILITIES`].
+    /// A program under test, which keeps only the capabilities of a server.
     Program,
     /// A supervisor, a sandbox or the first process of a PID namespace. It needs more capabilities, and drops them for
     /// the program that it starts.
@@ -97,56 +95,53 @@ enum WatchEnd {
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
 pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
-    if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
-        && !enter_private_folders(namespaces)?
-    {
-        // The master has the reason. The log of the node is no place for it.
-        return Ok(ExitCode::FAILURE);
-    }
-    // The directory of the list may be removed before this process ends.
-    let ipc_keys = config.ipc_keys.as_ref().map(File::open).transpose()?;
-    set_child_subreaper(true)?;
+    let start = || {
+        let (mut command, null) = (program_command(words)?, open_null()?);
+        config.mark.apply_to(&mut command);
+        let program = command.spawn().unwrap_or_else(|error| {
+            // The master knows this line by its beginning.
+            eprintln!("{}", not_started(&words[0], &error));
+            exit(1)
+        });
+        close_stdin_and_stdout(&null)?;
+        Ok(Pid::from_raw(program.id().cast_signed()))
+    };
+    run_guarded(master, config, start).map(end_like)
+}
+
+/// Calls `start`, which returns the leader of a new process group. Returns how that has ended, when nothing is left of it.
+pub(super) fn run_guarded(
+    master: i32,
+    config: &GuardConfig,
+    start: impl FnOnce() -> io::Result<Pid>,
+) -> io::Result<ExitStatus> {
+    let spared = platform().track_descendants()?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
     // The mask is inherited from whoever has started the master, and would hide these signals.
     SigSet::empty().thread_set_mask()?;
     follow(master, END)?;
-    let group = match &config.namespaces {
-        Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => start_with_device(namespaces, device, words)?,
-        _ => start(config.guarded, words)?,
-    };
+    let group = start()?;
     let watched = watch(Pid::from_raw(config.master_thread), group, &mut signals);
-    // The program is not reaped yet, so this pid still names its process group and no other. An error is ignored:
-    // `end_children` kills what is left.
-    let _ = killpg(group, Signal::SIGKILL);
+    // The program is not reaped yet, so this pid still names its process group and no other.
+    platform().kill_group(group, &config.mark);
     let status = exit_status(group);
-    end_children(&BTreeSet::new());
-    if let Some(list) = ipc_keys {
-        remove_listed_objects(list);
-    }
+    platform().end_descendants(&spared);
     match watched {
-        WatchEnd::Program => Ok(status?.map_or(ExitCode::FAILURE, end_like)),
+        WatchEnd::Program => status?.ok_or_else(|| io::Error::other("the program has no exit status")),
         // The program was killed, and the master is told so: it takes the end of the guard for that of the program.
-        WatchEnd::End => Ok(die_of(SIGKILL)),
+        WatchEnd::End => Ok(ExitStatus::from_raw(SIGKILL)),
     }
 }
 
-/// Starts the program in a process group of its own, with the guard's standard input and output. The guard closes both
-/// for itself: otherwise the master would not see the end of the pipes when the program closes them.
-fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
-    let null = File::options().read(true).write(true).open("/dev/null")?;
-    let guard = i32::try_from(std::process::id()).expect("a process id");
-    let ForkResult::Parent { child: process } = fork()? else {
-        let Err(error) = become_program(guard, guarded, words, &null);
-        eprintln!("{error}");
-        exit(1)
-    };
-    // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
-    // sends signals to it. The slower one of them may fail.
-    let _ = setpgid(process, process);
-    dup2_stdin(&null)?;
-    dup2_stdout(&null)?;
-    Ok(process)
+pub(super) fn open_null() -> io::Result<File> {
+    File::options().read(true).write(true).open("/dev/null")
+}
+
+/// Closes standard input and output, so that the master sees their ends when the program closes them.
+pub(super) fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
+    dup2_stdin(null)?;
+    Ok(dup2_stdout(null)?)
 }
 
 /// Describes why a program could not be started, with a hint if its file exists.
@@ -163,28 +158,6 @@ pub fn not_started(program: &str, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{NOT_STARTED} `{program}`: {error}{hint}"))
 }
 
-/// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
-fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -> io::Result<Infallible> {
-    follow_parent(guard)?;
-    setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
-    match guarded {
-        Guarded::Program => keep_capabilities(SERVER_CAPABILITIES)?,
-        Guarded::Helper => {}
-        Guarded::Build => dup2_stdin(null)?,
-    }
-    // If the kernel refuses this, the master warns.
-    let _ = disable_address_randomization();
-    // The allocator of the master refuses huge pages for its process, and programs inherit that.
-    let _ = set_thp_disable(false);
-    let error = program_command(words)?.exec();
-    Err(not_started(&words[0], &error))
-}
-
-/// Makes programs behave alike in every run even if they order sets by the addresses of their elements.
-pub(super) fn disable_address_randomization() -> nix::Result<()> {
-    personality::set(personality::get()? | Persona::ADDR_NO_RANDOMIZE).map(drop)
-}
-
 /// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard
 /// has to end.
 fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
@@ -193,13 +166,10 @@ fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
             // Errors of `killpg` are ignored in all arms: the program may have ended already, which SIGCHLD reports.
             signal if signal == PAUSE as i32 => drop(killpg(group, Signal::SIGSTOP)),
             SIGCONT => drop(killpg(group, Signal::SIGCONT)),
-            signal if signal == JOIN_PROCESSOR as i32 => {
-                let _ = sched_getaffinity(thread).and_then(|cpus| sched_setaffinity(group, &cpus));
-            }
+            signal if signal == JOIN_PROCESSOR as i32 => platform().set_cpus(group, &platform().cpus_of(thread)),
             SIGCHLD => {
-                reap_all_but(group);
-                // nix returns an error for a child that was killed by a signal which it cannot name.
-                if waitid(Id::Pid(group), PEEK) != Ok(WaitStatus::StillAlive) {
+                platform().reap_all_but(group);
+                if has_ended(group) {
                     return WatchEnd::Program;
                 }
             }
@@ -222,7 +192,7 @@ pub(super) fn end_like(status: ExitStatus) -> ExitCode {
 
 /// Ends this process by a signal. It leaves no core dump, which would replace the one of the program.
 pub fn die_of(signal: i32) -> ExitCode {
-    let _ = set_dumpable(false);
+    platform().forbid_core_dump();
     // The first call resets signals for which a handler is installed, and raises them. Signals that it does not know
     // have their default action already.
     let _ = low_level::emulate_default_handler(signal);

@@ -9,18 +9,13 @@
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run
 //! changes that file, as it does everywhere else on the host.
 
-use std::ffi::{CStr, OsStr};
-use std::fs::{DirBuilder, DirEntry, File, Metadata, Permissions};
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::ffi::OsStr;
+use std::fs::{DirBuilder, DirEntry, Metadata, Permissions};
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
-use std::{env, fs, io};
-
-use rustix::fs::CWD;
-use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
+use std::{fs, io};
 
 use crate::config::RawPath;
-use crate::node_user::{HOME_FOLDER, NodeUser};
 
 /// Where a node finds the directories of the host that the private ones cover.
 pub(super) const MACHINE: &str = "/run/splitbrain";
@@ -37,55 +32,6 @@ pub(super) const HOME_IN_TMP: &str = ".splitbrain-home";
 
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
-
-/// Mounts private directories in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
-/// [`PRIVATE_DIRECTORIES`], of which the first can be mounted again at the next start.
-pub(super) fn mount_private_folders(
-    kept: Option<OwnedFd>,
-    shared: &[RawPath],
-    nodes: Option<&RawPath>,
-    user: Option<NodeUser<'_>>,
-) -> io::Result<[OwnedFd; 3]> {
-    let here = env::current_dir();
-    let nodes = nodes.map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
-    // A working directory that this user cannot enter has no second path.
-    let project = if nodes.is_some() { copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok() } else { None };
-    let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
-    let (temporary, memory) = (temporary?, memory?);
-    let run = fs::canonicalize("/run")?;
-    let skeleton = RunSkeleton::read(&run);
-    mount_in_memory(&run, c"mode=755")?;
-    skeleton.create_in(&run, user.is_none())?;
-    let is_first_start = kept.is_none();
-    match kept {
-        Some(kept) => attach(&kept, &temporary.path)?,
-        None => mount_in_memory(&temporary.path, c"mode=1777")?,
-    }
-    let kept = copy_mount(&temporary.path, OpenTreeFlags::empty())?;
-    if user.is_some() {
-        let home = temporary.path.join(HOME_IN_TMP);
-        fs::create_dir_all(&home)?;
-        fs::create_dir_all(HOME_FOLDER)?;
-        attach(&copy_mount(&home, OpenTreeFlags::empty())?, Path::new(HOME_FOLDER))?;
-    }
-    mount_in_memory(&memory.path, c"mode=1777")?;
-    let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
-    // A link that the program has removed since its first start stays removed.
-    temporary.uncover(shared, |entry| is_first_start && is_linked_in_tmp(entry))?;
-    memory.uncover(shared, is_linked_in_memory)?;
-    if let Some(nodes) = nodes {
-        fs::create_dir_all(FOLDER_OF_NODES)?;
-        attach(&nodes, Path::new(FOLDER_OF_NODES))?;
-    }
-    if let Some(project) = project {
-        fs::create_dir_all(PROJECT_FOLDER)?;
-        attach(&project, Path::new(PROJECT_FOLDER))?;
-    }
-    // The working directory still refers to the directory below the new mounts. Enter it again by its path, so that
-    // relative paths lead to what is mounted now. A directory that cannot be entered was no working directory before.
-    let _ = here.and_then(env::set_current_dir);
-    Ok(directories)
-}
 
 /// Returns whether a node gets a link to this entry of the host's `/dev/shm`. Files are shared memory, and stay private.
 /// Directories are data that a user keeps in memory for speed.
@@ -126,40 +72,6 @@ pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
 /// Returns where a node finds the directory of the host that its private `folder` covers.
 pub(super) fn host_directory_of(folder: &Path) -> PathBuf {
     Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
-}
-
-/// A directory of the host over which a private one is mounted.
-struct CoveredFolder {
-    /// Its path without symbolic links.
-    path: PathBuf,
-    /// The directory with everything that is mounted below it.
-    machine: OwnedFd,
-}
-
-impl CoveredFolder {
-    fn new(path: &str) -> io::Result<Self> {
-        let path = fs::canonicalize(path)?;
-        let machine = copy_mount(&path, OpenTreeFlags::AT_RECURSIVE)?;
-        Ok(Self { path, machine })
-    }
-
-    /// Mounts the entries with shared directories at their own places, and links the others that `is_linked` chooses.
-    fn uncover(&self, shared: &[RawPath], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
-        let Some(names) = shared_entries(&self.path, shared) else { return attach(&self.machine, &self.path) };
-        let machine = host_directory_of(&self.path);
-        fs::create_dir_all(&machine)?;
-        attach(&self.machine, &machine)?;
-        for name in names {
-            let place = self.path.join(name);
-            // Another program of this server may have had a link there.
-            if place.is_symlink() {
-                fs::remove_file(&place)?;
-            }
-            fs::create_dir_all(&place)?;
-            attach(&copy_mount(&machine.join(name), OpenTreeFlags::AT_RECURSIVE)?, &place)?;
-        }
-        link_host_entries(&self.path, &machine, &self.path, is_linked)
-    }
 }
 
 /// Returns the entries of a directory that contain shared directories, or `None` if all of it is shared.
@@ -225,18 +137,4 @@ impl RunSkeleton {
         }
         Ok(())
     }
-}
-
-fn mount_in_memory(folder: &Path, options: &CStr) -> io::Result<()> {
-    Ok(mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, options)?)
-}
-
-/// Returns a copy of the mount at `folder`, which is not attached to any path yet.
-fn copy_mount(folder: &Path, flags: OpenTreeFlags) -> io::Result<OwnedFd> {
-    let flags = flags | OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC;
-    Ok(open_tree(CWD, folder, flags)?)
-}
-
-fn attach(mount: &OwnedFd, folder: &Path) -> io::Result<()> {
-    Ok(move_mount(mount.as_fd(), "", CWD, folder, MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH)?)
 }

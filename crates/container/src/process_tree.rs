@@ -1,31 +1,17 @@
-//! Ends all processes of a run: a node ends with its parent, and a process can kill everything that it has started.
-//!
-//! A process may leave its group and session, and outlive its parent. So the topmost process becomes a subreaper: the
-//! kernel makes it the parent of every process below it that loses its own, and all of them appear among its children
-//! in the end.
-//!
-//! Deliberately missing: a way to end processes that this user may not signal.
+//! Ends all processes of a run: a node ends with its parent, and the master kills what a killed guard has left.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
-use std::{fs, io};
 
-use nix::errno::Errno;
-use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
-use nix::sys::signal::{Signal, kill};
-use nix::sys::wait::{Id, WaitPidFlag, waitid, waitpid};
+use nix::sys::signal::Signal;
 use nix::unistd::{Pid, getppid};
-use rustix::process::{WaitId, WaitIdOptions, WaitOptions};
+use rustix::process::{WaitId, WaitIdOptions, WaitOptions, waitid};
 use splitbrain_core::base::SystemError;
+use splitbrain_host::platform::platform;
 
-/// The largest number of scans for children. Each scan finds processes whose parents were killed after the scan before.
-const ROUNDS: usize = 1_000;
-
-/// Makes `waitid` report a child that has ended, without blocking or reaping.
-pub(super) const PEEK: WaitPidFlag = WaitPidFlag::WEXITED.union(WaitPidFlag::WNOHANG).union(WaitPidFlag::WNOWAIT);
-
-/// Makes the kernel kill this process when the thread that started it ends, for whatever reason.
+/// Has this process killed when its parent ends, for whatever reason. On Linux, the parent is the thread that started it.
 ///
 /// # Errors
 /// The kernel refuses, or the parent process, `parent`, is already gone.
@@ -33,18 +19,18 @@ pub fn follow_parent(parent: i32) -> io::Result<()> {
     follow(parent, Signal::SIGKILL)
 }
 
-/// Makes the kernel send `signal` to this process when the thread that started it ends.
+/// Has `signal` sent to this process when its parent ends.
 pub(super) fn follow(parent: i32, signal: Signal) -> io::Result<()> {
-    set_pdeathsig(signal)?;
-    // If the parent ended before `set_pdeathsig`, no signal will come. This process then has another parent.
-    if getppid() == Pid::from_raw(parent) { Ok(()) } else { Err(io::Error::other("the parent process has exited")) }
+    let parent = Pid::from_raw(parent);
+    platform().signal_at_end_of(parent, signal)?;
+    // If the parent has ended before, the signal may never come. This process then has another parent.
+    if getppid() == parent { Ok(()) } else { Err(io::Error::other("the parent process has exited")) }
 }
 
 /// Kills the processes that a run has left, when it is dropped.
 ///
-/// splitbrain's own nodes start no processes, and a guard kills those of its program. If a guard is killed, the
-/// processes below it become children of the master, which kills them here. If the master is killed before it has done
-/// so, nothing ends these processes.
+/// splitbrain's own nodes start no processes, and a guard kills those of its program. If a guard is killed, the master
+/// kills the processes below it here. If the master is killed before it has done so, nothing ends these processes.
 ///
 /// Only a process that carries out a single run may use this, because every child that it gets counts as one of the
 /// run.
@@ -55,57 +41,30 @@ pub struct Orphans {
 }
 
 impl Orphans {
-    /// Makes this process the parent of every process below it that loses its own parent from now on.
+    /// Takes charge of every process below this one that loses its own parent from now on.
     ///
     /// # Errors
     /// The kernel refuses.
     pub fn adopt() -> Result<Self, SystemError> {
         let refused = SystemError::while_trying(|| "become a subreaper for orphaned processes".to_owned());
-        set_child_subreaper(true).map_err(io::Error::from).map_err(refused)?;
-        // The test without children is cheap, and the scan may read all of /proc.
-        let not_ours = if is_childless() { BTreeSet::new() } else { children().collect() };
-        Ok(Self { not_ours })
+        Ok(Self { not_ours: platform().track_descendants().map_err(refused)? })
     }
 }
 
 impl Drop for Orphans {
     fn drop(&mut self) {
-        end_children(&self.not_ours);
+        platform().end_descendants(&self.not_ours);
     }
 }
 
-/// Kills and reaps all children except `spared`, and then the children that it adopts because of that, until none is
-/// left.
-pub(super) fn end_children(spared: &BTreeSet<i32>) {
-    for _ in 0..ROUNDS {
-        if is_childless() {
-            return;
-        }
-        // A scan of /proc is lazy, so each child is killed as soon as it is found. After the scan, a process that keeps
-        // replacing itself would be gone already.
-        let found = children().filter(|child| !spared.contains(child)).map(Pid::from_raw);
-        let (killed, refused): (Vec<_>, Vec<_>) = found.partition(|&child| kill(child, Signal::SIGKILL).is_ok());
-        // Nothing was killed, and yet there are children. If none is spared and none refused the signal, one of them
-        // started during the scan: scan again.
-        if killed.is_empty() && !(refused.is_empty() && spared.is_empty()) {
-            return;
-        }
-        // Reap the youngest first: the first process of a PID namespace, which is older, ends only after all others
-        // there are reaped.
-        for child in killed.into_iter().rev() {
-            // This returns soon, because SIGKILL was sent. An error means that the child was reaped already.
-            let _ = waitpid(child, None);
-        }
-    }
-}
-
-/// Reaps the children that have ended, except `child`, whose pid stays its own until it is reaped.
-pub(super) fn reap_all_but(child: Pid) {
-    while let Some(ended) = waitid(Id::All, PEEK).ok().and_then(|status| status.pid()) {
-        // `waitid` would return `child` again and again. Others behind it are reaped at the end of the guard.
-        if ended == child || waitpid(ended, Some(WaitPidFlag::WNOHANG)).is_err() {
-            return;
-        }
+/// Returns whether a child has ended, without reaping it.
+pub(super) fn has_ended(child: Pid) -> bool {
+    let child = rustix::process::Pid::from_raw(child.as_raw()).expect("a child has an id");
+    match waitid(WaitId::Pid(child), WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT) {
+        // macOS also reports a child that has only stopped.
+        Ok(Some(status)) => status.exited() || status.killed() || status.dumped(),
+        Ok(None) => false,
+        Err(_) => true,
     }
 }
 
@@ -114,39 +73,4 @@ pub(super) fn reap_all_but(child: Pid) {
 pub(super) fn exit_status(child: Pid) -> io::Result<Option<ExitStatus>> {
     let ended = rustix::process::waitpid(rustix::process::Pid::from_raw(child.as_raw()), WaitOptions::empty())?;
     Ok(ended.map(|(_, status)| ExitStatus::from_raw(status.as_raw())))
-}
-
-/// Returns whether this process has no children. This is the usual case, and spares the scan of all processes.
-fn is_childless() -> bool {
-    waitid(Id::All, PEEK) == Err(Errno::ECHILD)
-}
-
-/// Returns the processes whose parent is this one, in ascending order.
-fn children() -> Box<dyn Iterator<Item = i32>> {
-    match listed_children() {
-        Ok(listed) if !listed.is_empty() => Box::new(listed.into_iter()),
-        Ok(_) | Err(_) => Box::new(scanned_children()),
-    }
-}
-
-/// Reads the kernel's lists of children, which only exist with `CONFIG_PROC_CHILDREN`.
-fn listed_children() -> io::Result<BTreeSet<i32>> {
-    let mut children = BTreeSet::new();
-    for thread in fs::read_dir(format!("/proc/{}/task", std::process::id()))? {
-        let list = fs::read_to_string(thread?.path().join("children"))?;
-        children.extend(list.split_whitespace().flat_map(str::parse::<i32>));
-    }
-    Ok(children)
-}
-
-/// Finds the children among all processes of the machine.
-fn scanned_children() -> impl Iterator<Item = i32> {
-    // Errors are skipped: a process may end during the scan, and without /proc there is nothing to scan.
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| {
-        let pid = rustix::process::Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
-        // This succeeds only for a child, and costs much less than reading the parent from /proc.
-        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        rustix::process::waitid(WaitId::Pid(pid), peek).is_ok().then_some(pid.as_raw_pid())
-    })
 }

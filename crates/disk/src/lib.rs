@@ -18,6 +18,8 @@
 //! Deliberately missing: ptrace, time, and faults other than power loss and failed syncs, which are in
 //! splitbrain-supervisor. Changes of modes, owners, times and extended attributes are never undone.
 
+#![cfg(target_os = "linux")]
+
 mod file_log;
 mod kept;
 mod log;

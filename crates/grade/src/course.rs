@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::{env, fs};
 
-use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
+use splitbrain_container::{SYSTEM_FOLDERS, node_command};
 use splitbrain_core::base::{SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::children::{ChildProcesses, ShutdownStage, end_in_words};
 use splitbrain_host::diagnostic_log;
 use splitbrain_host::features::HostFeature;
-use splitbrain_host::temporary::TemporaryDirectory;
+use splitbrain_host::temporary::{TemporaryDirectory, full_file_system};
 use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;

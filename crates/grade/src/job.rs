@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, Orphans, ResourceLimits, Sandbox, SandboxReport, encode_config,
-    enter_own_mounts, follow_parent, full_file_system, is_refusal, node_command, refusal, send_configs,
+    enter_own_mounts, follow_parent, is_refusal, node_command, refusal, send_configs,
 };
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
 use splitbrain_core::gap::Gap;
@@ -26,6 +26,7 @@ use splitbrain_core::trace::{
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
 use splitbrain_golden::first_difference_from;
 use splitbrain_host::children::end_in_words;
+use splitbrain_host::temporary::full_file_system;
 use splitbrain_logs::exception_in_file;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};

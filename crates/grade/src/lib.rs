@@ -9,6 +9,8 @@
 //!
 //! Deliberately missing: archives, late penalties and the search for plagiarism.
 
+#![cfg(target_os = "linux")]
+
 mod assignment;
 mod boxes;
 mod course;

@@ -9,13 +9,14 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
+use rustix::io::retry_on_intr;
+use rustix::process::{WaitId, WaitIdOptions, waitid};
 use splitbrain_core::base::SystemError;
 
 use crate::capture::{Capture, STDERR_LIMIT, STDOUT_LIMIT};
+use crate::platform::platform;
 
 /// The processes of runs that have not ended. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +50,8 @@ impl ChildProcesses {
     pub fn run_to_end(&self, mut command: Command, name: &str) -> Result<(ExitStatus, Capture, Capture), SystemError> {
         // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
-        let mut child = command.spawn().map_err(SystemError::while_trying(|| format!("start {name}")))?;
+        let mut child =
+            platform().spawn(&mut command).map_err(SystemError::while_trying(|| format!("start {name}")))?;
         let process = Pid::from_raw(i32::try_from(child.id()).expect("a process id"));
         self.add(process);
         let captured = capture(&mut child);
@@ -59,7 +61,7 @@ impl ChildProcesses {
         }
         // The process is reaped only after it was removed from the list of processes that get signals. Once it is
         // reaped, another process may get its id.
-        let exited = await_end(process);
+        let exited = await_end(&child);
         self.lock().alive.remove(&process);
         let end =
             exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
@@ -130,12 +132,8 @@ fn capture(child: &mut Child) -> io::Result<(Capture, Capture)> {
 }
 
 /// Waits until a child has exited, without reaping it.
-fn await_end(process: Pid) -> io::Result<()> {
-    loop {
-        match waitid(Id::Pid(process), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) {
-            Ok(_) => return Ok(()),
-            Err(Errno::EINTR) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
+fn await_end(child: &Child) -> io::Result<()> {
+    let pid = rustix::process::Pid::from_child(child);
+    retry_on_intr(|| waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT))?;
+    Ok(())
 }

@@ -14,8 +14,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use log::{LevelFilter, Log, Metadata, Record};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
-use nix::unistd::gettid;
 use splitbrain_core::base::{NodeName, Time, log_target};
+
+use crate::platform::platform;
 
 const FILTER: &str = "SPLITBRAIN_LOG";
 const FILE: &str = "SPLITBRAIN_LOG_FILE";
@@ -64,7 +65,7 @@ pub fn start() -> io::Result<()> {
 /// Lets a helper [`inherit`] the log, if there is one.
 pub fn pass_to(helper: &mut Command) {
     if let Some(Logger { file, filter, .. }) = LOGGER.get() {
-        helper.env(INHERITED, format!("{} {} {filter}", file.as_raw_fd(), gettid()));
+        helper.env(INHERITED, format!("{} {} {filter}", file.as_raw_fd(), platform().thread_id()));
         splitbrain_sys::pass_fd(helper, file.as_fd());
     }
 }
@@ -138,7 +139,7 @@ impl Log for Logger {
                 let now = Time(NODE_TIME_US.load(Ordering::Relaxed));
                 writeln!(line, "[{thread}] {node} t={now} {}", record.args())
             }
-            None => writeln!(line, "[{}] {}", gettid(), record.args()),
+            None => writeln!(line, "[{}] {}", platform().thread_id(), record.args()),
         };
         // Under `stty tostop`, SIGTTOU would stop a child that writes from its own process group.
         let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);

@@ -3,15 +3,25 @@
 //! Each feature is probed at most once by a process, when it is first needed. A probe does the real thing, because
 //! seccomp profiles and security modules cannot be queried. It runs in a child, `master node probe NUMBER`.
 
-use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
+use std::{env, fs, io};
 
-use rustix::fs::{StatVfsMountFlags, statvfs};
 use rustix::process::geteuid;
+use splitbrain_core::base::SystemError;
 use splitbrain_core::base::log_target::PROCESSES;
+
+use crate::platform::platform;
+
+/// Why the portable platform lacks a feature.
+const NOT_LINUX: &str =
+    if cfg!(target_os = "linux") { "this Linux lacks /proc or prctl" } else { "this host does not run Linux" };
+const USE_CONTAINER: &str = "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master \
+                             help manual installation`)";
+/// The variable with which a user accepts that addresses are random.
+const ALLOW_ASLR: &str = "SPLITBRAIN_ALLOW_ASLR";
 
 /// The setting by which AppArmor takes the capabilities in new namespaces from ordinary users.
 const APPARMOR_RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
@@ -66,6 +76,15 @@ impl HostFeature {
     }
 
     fn probe(self, master: &Path) -> Option<String> {
+        if self == Self::ExecutableTmp {
+            let directory = env::temp_dir();
+            return platform()
+                .is_noexec(&directory)
+                .then(|| format!("{} is mounted with `noexec`", directory.display()));
+        }
+        if !platform().is_linux() {
+            return Some(NOT_LINUX.to_owned());
+        }
         let mut command = Command::new(master);
         command.args(["node", "--parent", &std::process::id().to_string(), "probe", &(self as usize).to_string()]);
         // A signal from the terminal must not make a probe fail.
@@ -125,7 +144,9 @@ impl HostFeature {
     /// Returns what gives this host the feature.
     #[must_use]
     pub fn remedy(self) -> String {
-        self.remedy_for(HostSettings::read())
+        let remedy =
+            if platform().is_linux() { self.remedy_for(HostSettings::read()) } else { USE_CONTAINER.to_owned() };
+        if self == Self::FixedAddresses { format!("{remedy}, or accept this with {ALLOW_ASLR}=1") } else { remedy }
     }
 
     fn remedy_for(self, host: HostSettings) -> String {
@@ -154,10 +175,16 @@ impl HostFeature {
     }
 }
 
-/// Returns whether a directory is on a mount whose files cannot be executed.
+/// Returns whether the user has accepted that the host may lack [`HostFeature::FixedAddresses`].
 #[must_use]
-pub fn is_noexec(directory: &Path) -> bool {
-    statvfs(directory).is_ok_and(|mount| mount.f_flag.contains(StatVfsMountFlags::NOEXEC))
+pub fn allows_random_addresses() -> bool {
+    env::var_os(ALLOW_ASLR).is_some_and(|value| value == "1")
+}
+
+/// Returns the error for an attempt that only Linux allows.
+#[must_use]
+pub fn needs_linux(attempt: &str) -> SystemError {
+    SystemError { attempt: attempt.to_owned(), source: io::Error::other(format!("{NOT_LINUX}; {USE_CONTAINER}")) }
 }
 
 /// What tells which remedy fits.

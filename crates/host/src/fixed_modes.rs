@@ -14,7 +14,7 @@ const UMASK: u32 = 0o022;
 
 /// Sets the umask of a process that belongs to a node. Its children inherit it.
 pub fn reset_umask() {
-    rustix::process::umask(UMASK.into());
+    rustix::process::umask((UMASK as rustix::fs::RawMode).into());
 }
 
 /// Creates a directory and its missing parents. A directory that exists keeps its mode, which a node may have chosen.

@@ -1,6 +1,6 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
 //! file modes, temporary directories, atomic file replacement, the diagnostic log, and the threads and processes that
-//! run scripts in parallel. `features.rs` knows what the host allows.
+//! run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on macOS.
 //! The processes of nodes are in splitbrain-container and splitbrain-process.
 
 pub mod capture;
@@ -10,6 +10,7 @@ pub mod features;
 pub mod fixed_modes;
 pub mod open_files;
 pub mod original_file;
+pub mod platform;
 pub mod signals;
 pub mod temporary;
 pub mod whole_file;

@@ -13,6 +13,8 @@ use std::time::SystemTime;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
+use crate::platform::NO_ATIME;
+
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.
 pub const REMOVED_FILES: &str = "removed-files";
 /// How much of a file a sample covers.
@@ -72,7 +74,7 @@ impl OriginalFile {
     pub fn with_sample(path: PathBuf, file: &Metadata) -> Self {
         // The files of `/proc` and `/sys` have no blocks, and reading them can have effects.
         let has_content = file.len() > 0 && file.blocks() > 0;
-        let sample = if has_content { sample_of(&path, file.len(), OFlags::NOATIME) } else { None };
+        let sample = if has_content { NO_ATIME.and_then(|flags| sample_of(&path, file.len(), flags)) } else { None };
         Self { sample, ..Self::new(path, file) }
     }
 
@@ -87,7 +89,7 @@ impl OriginalFile {
     pub fn matches_sample(&self, path: &Path) -> bool {
         let sample = |flags| sample_of(path, self.length, flags);
         // Only the owner may ask to keep the access time.
-        self.has_sample() && self.sample == sample(OFlags::NOATIME).or_else(|| sample(OFlags::empty()))
+        self.has_sample() && self.sample == NO_ATIME.and_then(sample).or_else(|| sample(OFlags::empty()))
     }
 
     /// Returns whether the file is gone, or another one has taken its place.

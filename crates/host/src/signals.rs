@@ -19,15 +19,7 @@ static ENDED_BY: AtomicI32 = AtomicI32::new(SIGINT);
 /// Returns the signals that end this program. SIGHUP is missing if the program was started with SIGHUP ignored.
 #[must_use]
 pub fn ending_signals() -> Vec<i32> {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    [SIGINT, SIGTERM, SIGHUP].into_iter().filter(|signal| *signal != SIGHUP || !is_ignored(SIGHUP, &status)).collect()
-}
-
-/// Returns whether a process ignores a signal. `status` is the text of its `/proc/PROCESS/status`.
-fn is_ignored(signal: i32, status: &str) -> bool {
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // The mask is hexadecimal, and signals count from 1.
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask >> (signal - 1) & 1 == 1)
+    if splitbrain_sys::is_ignored(SIGHUP) { vec![SIGINT, SIGTERM] } else { vec![SIGINT, SIGTERM, SIGHUP] }
 }
 
 /// Stores the signal that ends this program, for [`end_if_interrupted`].
@@ -51,18 +43,4 @@ pub fn exit_code(verdict: Verdict) -> ExitCode {
     let _ = io::stdout().flush();
     end_if_interrupted(verdict);
     verdict.into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_ignored_stands_in_the_status_of_a_process() {
-        let status = |mask: &str| format!("Name:\tserver\nSigBlk:\t0000000000000001\nSigIgn:\t{mask}\n");
-        assert!(is_ignored(SIGHUP, &status("0000000000001001")));
-        assert!(!is_ignored(SIGHUP, &status("0000000000001000")));
-        assert!(is_ignored(SIGTERM, &status("0000000000004000")));
-        assert!(!is_ignored(SIGHUP, ""));
-    }
 }

@@ -1,9 +1,12 @@
 //! A temporary directory for the files of nodes. Unlike that of `tempfile`, it is removed whatever modes they have set.
 
-use std::io;
+use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::run_directory::remove_tree;
+
+/// The number of bytes that are written to find out whether a file system is full.
+const PROBE_BYTES: usize = 4096;
 
 /// A directory that exists until this is dropped.
 #[derive(Debug)]
@@ -59,4 +62,12 @@ impl Drop for TemporaryDirectory {
     fn drop(&mut self) {
         let _ = remove_tree(&self.0);
     }
+}
+
+/// Returns the error of a write into `directory` if its file system is full. This writes a file, because quotas and
+/// reserved blocks count as well.
+#[must_use]
+pub fn full_file_system(directory: &Path) -> Option<io::Error> {
+    let written = tempfile::tempfile_in(directory).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
+    written.err().filter(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
 }

@@ -25,6 +25,8 @@
 //! | `options.rs`, `sockopt.rs` | the table of socket options, and the calls that use it |
 //! | `packet.rs`, `wire.rs`, `sockaddr.rs` | packets and addresses, and their bytes |
 
+#![cfg(target_os = "linux")]
+
 mod ancillary;
 mod calls;
 mod datagram;

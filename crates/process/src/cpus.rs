@@ -6,60 +6,53 @@
 
 use std::sync::OnceLock;
 
-use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
+use splitbrain_host::platform::platform;
 
 /// The calling thread.
-const THIS_THREAD: Pid = Pid::from_raw(0);
+pub(super) const THIS_THREAD: Pid = Pid::from_raw(0);
 
 /// Returns the CPUs on which the master may run: all, unless the user has chosen some, as with `taskset`.
-pub(super) fn allowed_cpus() -> CpuSet {
-    static ALLOWED: OnceLock<CpuSet> = OnceLock::new();
-    *ALLOWED.get_or_init(|| sched_getaffinity(THIS_THREAD).unwrap_or_default())
+pub(super) fn allowed_cpus() -> &'static [usize] {
+    static ALLOWED: OnceLock<Vec<usize>> = OnceLock::new();
+    ALLOWED.get_or_init(|| platform().cpus_of(THIS_THREAD))
 }
 
 /// Binds the calling thread, and the processes that it starts from now on, to the CPU on which it runs.
 pub(super) fn pin_to_current_cpu() {
     // The first call saves the CPUs that the user allows, before the next line replaces them.
     allowed_cpus();
-    let _ = sched_getcpu().and_then(pin_to);
+    platform().set_cpus(THIS_THREAD, platform().current_cpu().as_slice());
 }
 
 /// Binds the calling thread, and the processes that it starts from now on, to a CPU that depends on `number`.
 /// Threads with successive numbers get different CPUs, as far as there are enough.
 pub(super) fn pin_to_nth_cpu(number: usize) {
-    pin_to_nth(&allowed_cpus(), number);
+    pin_to_nth(allowed_cpus(), number);
 }
 
 /// Binds this process and all that it starts to one CPU permanently, as `taskset` would. Successive numbers get
 /// different CPUs. This has to come before all other functions of this file.
 pub fn keep_to_processor(number: usize) {
-    pin_to_nth(&sched_getaffinity(THIS_THREAD).unwrap_or_default(), number);
+    pin_to_nth(&platform().cpus_of(THIS_THREAD), number);
 }
 
-fn pin_to(cpu: usize) -> nix::Result<()> {
-    let mut cpus = CpuSet::new();
-    cpus.set(cpu)?;
-    sched_setaffinity(THIS_THREAD, &cpus)
-}
-
-fn pin_to_nth(set: &CpuSet, number: usize) {
-    let members: Vec<_> = (0..CpuSet::count()).filter(|cpu| set.is_set(*cpu) == Ok(true)).collect();
-    if !members.is_empty() {
-        let _ = pin_to(members[number % members.len()]);
+fn pin_to_nth(cpus: &[usize], number: usize) {
+    if !cpus.is_empty() {
+        platform().set_cpus(THIS_THREAD, &[cpus[number % cpus.len()]]);
     }
 }
 
 /// Calls `start`, and lets the processes that it starts run on all CPUs of the master.
 pub(super) fn on_all_cpus<T>(start: impl FnOnce() -> T) -> T {
-    let before = sched_getaffinity(THIS_THREAD);
+    let before = platform().cpus_of(THIS_THREAD);
     unpin();
     let started = start();
-    let _ = before.and_then(|cpus| sched_setaffinity(THIS_THREAD, &cpus));
+    platform().set_cpus(THIS_THREAD, &before);
     started
 }
 
 /// Lets the calling thread, and the processes that it starts from now on, run on all CPUs of the master.
 pub(super) fn unpin() {
-    let _ = sched_setaffinity(THIS_THREAD, &allowed_cpus());
+    platform().set_cpus(THIS_THREAD, allowed_cpus());
 }

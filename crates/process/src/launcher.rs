@@ -20,7 +20,8 @@ use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_host::features::HostFeature;
+use splitbrain_host::features::{HostFeature, allows_random_addresses};
+use splitbrain_host::platform::{LOCALE, platform};
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram, fill_in};
@@ -188,7 +189,7 @@ impl Launcher {
     ) -> Result<NodePipes, SystemError> {
         let log_length = self.log_length();
         log::debug!(target: PROCESSES, "{} runs {:?}", self.name, command.get_args().collect::<Vec<_>>());
-        let mut child = command.spawn().map_err(self.not_started())?;
+        let mut child = platform().spawn(&mut command).map_err(self.not_started())?;
         send_configs(&mut child, configs);
         self.take_over(child, kind, log_length)
     }
@@ -247,7 +248,7 @@ impl Launcher {
 
     /// Returns the command of a guard, without its program. The program inherits the guard's environment.
     fn guard_command(&self) -> Result<Command, SystemError> {
-        if self.context.time_mode != TimeMode::Wall {
+        if self.context.time_mode != TimeMode::Wall && !allows_random_addresses() {
             self.context.warn_if_lacking(HostFeature::FixedAddresses);
         }
         let mut command = self.command("guard")?;
@@ -378,7 +379,7 @@ const PLACES_OF_USER: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"
 
 /// Gives a command an environment that is equal on every machine, apart from `PLACES`.
 pub fn fix_environment(command: &mut Command) {
-    command.env_clear().env("LANG", "C.UTF-8").env("LC_ALL", "C.UTF-8").env("TZ", "UTC").env("PYTHONHASHSEED", "0");
+    command.env_clear().env("LANG", LOCALE).env("LC_ALL", LOCALE).env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.
     command.env("PYTHONUNBUFFERED", "1");
     // Without the variable HOME, as in some containers, the user database has the directory.

@@ -15,13 +15,14 @@ use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use splitbrain_container as container;
 use splitbrain_core::base::log_target::{LINES, PROCESSES};
 use splitbrain_core::base::{NodeName, SystemError, limits};
 use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_host::platform::platform;
+use splitbrain_host::temporary::full_file_system;
 use splitbrain_protocols::node;
 use splitbrain_sim::cluster::{
     Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Runtime, Transport,
@@ -29,7 +30,7 @@ use splitbrain_sim::cluster::{
 };
 
 use crate::activity::computes_below;
-use crate::cpus::allowed_cpus;
+use crate::cpus::{THIS_THREAD, allowed_cpus};
 use crate::listener::ListenerMonitor;
 use crate::log_tail::{LogTail, MAX_TAIL_BYTES};
 use crate::node_process::NodeProcess;
@@ -475,11 +476,7 @@ impl NodePipes {
     /// Binds the process to the CPUs of the calling thread. A message to the same CPU arrives soonest.
     pub fn join_master(&self) {
         match self.process {
-            NodeProcess::Node(process) => {
-                let cpus = sched_getaffinity(Pid::from_raw(0));
-                // An error is ignored: it only costs speed.
-                let _ = cpus.and_then(|cpus| sched_setaffinity(process, &cpus));
-            }
+            NodeProcess::Node(process) => platform().set_cpus(process, &platform().cpus_of(THIS_THREAD)),
             NodeProcess::Guard(_) => self.process.send(container::JOIN_PROCESSOR),
         }
     }
@@ -507,7 +504,7 @@ impl NodePipes {
     pub fn close(&mut self) {
         if let (NodeProcess::Node(process), Ok(None)) = (self.process, self.child.try_wait()) {
             // The exit of a process takes as long as many steps, and all nodes exit now, so all CPUs help.
-            let _ = sched_setaffinity(process, &allowed_cpus());
+            platform().set_cpus(process, allowed_cpus());
             // A built-in node has nothing to finish, because it writes its records before it answers.
             self.process.end();
             self.is_ended = true;
@@ -574,7 +571,7 @@ impl HostedProcess for NodePipes {
     fn full_disk(&self) -> Option<SystemError> {
         let directory = self.stderr.parent()?;
         let attempt = || format!("write the files of a node in {}", directory.display());
-        container::full_file_system(directory).map(SystemError::while_trying(attempt))
+        full_file_system(directory).map(SystemError::while_trying(attempt))
     }
 
     fn listener(&self) -> Option<Transport> {

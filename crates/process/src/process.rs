@@ -23,7 +23,8 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_host::features::{HostFeature, is_noexec};
+use splitbrain_host::features::{HostFeature, needs_linux};
+use splitbrain_host::platform::platform;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -434,6 +435,9 @@ impl Processes {
     /// # Errors
     /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
     fn uses_supervisor(&mut self, program: &NodeSpec) -> Result<bool, SystemError> {
+        if !platform().is_linux() {
+            return Err(needs_linux("run a TCP or UDP program"));
+        }
         let mode = self.context.time_mode;
         let wants_virtual_time = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
         let option = program.option_requiring(OptionRequirement::PrivateDirectories);
@@ -565,13 +569,14 @@ impl Processes {
 
     /// Warns if a node cannot execute files in one of its directories, and refuses a program that is among them.
     fn check_is_executable(&self, directory: &Path, words: &[String]) -> Result<(), SystemError> {
-        if !is_noexec(directory) {
+        if !platform().is_noexec(directory) {
             return Ok(());
         }
         let feature = HostFeature::ExecutableTmp;
         let why =
             format!("the run directory is mounted with `noexec`, so {}; {}", feature.consequence(), feature.remedy());
-        if let Some(program) = words.first().filter(|it| it.contains('/') && is_noexec(&directory.join(it))) {
+        if let Some(program) = words.first().filter(|it| it.contains('/') && platform().is_noexec(&directory.join(it)))
+        {
             return Err(SystemError { attempt: format!("execute `{program}`"), source: io::Error::other(why) });
         }
         self.context.fallbacks.borrow_mut().insert(why);

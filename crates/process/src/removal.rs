@@ -7,6 +7,7 @@ use std::process::{Child, Stdio};
 use std::thread::{self, JoinHandle};
 
 use splitbrain_container::{SMALL_ALLOCATOR, node_command};
+use splitbrain_host::platform::platform;
 use splitbrain_sim::cluster::Interruption;
 
 /// The process that removes a directory after the master was killed. Dropping this ends it, and leaves the directory.
@@ -24,7 +25,7 @@ impl Removal {
         // Signals of a terminal go to its whole process group, and are meant for the master only.
         command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         // An error is ignored: it only means that the directory stays if the master is killed.
-        Self(thread::Builder::new().spawn(move || command.spawn()).ok())
+        Self(thread::Builder::new().spawn(move || platform().spawn(&mut command)).ok())
     }
 }
 

@@ -40,7 +40,7 @@
 //! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
-#![cfg(target_arch = "x86_64")]
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 mod abi;
 mod action;

@@ -1,9 +1,9 @@
-//! Controls what a program inherits across `execve`: open fds and ignored signals.
+//! Controls what a program inherits across `execve`: open fds, the session and ignored signals.
 
 use std::os::fd::{BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
-use std::{fs, io};
+use std::{io, mem, ptr};
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
@@ -29,27 +29,19 @@ pub fn adopt_fd(fd: RawFd) -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(duplicate) })
 }
 
-/// Sets `FD_CLOEXEC` on every fd except stdin, stdout and stderr.
-///
-/// # Errors
-/// `/proc/self/fd` cannot be listed.
-pub fn close_other_fds_on_exec() -> io::Result<()> {
-    for entry in fs::read_dir("/proc/self/fd")? {
-        let fd = entry?.file_name().to_str().and_then(|name| name.parse::<i32>().ok());
-        if let Some(fd) = fd.filter(|fd| *fd > libc::STDERR_FILENO) {
-            // SAFETY: `F_SETFD` accesses no memory, and leaves the fd open for its owner. It fails only if the fd has been
-            // closed since it was listed.
-            unsafe { libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) };
-        }
-    }
-    Ok(())
+/// Makes the process of `command` the leader of a new session.
+pub fn start_new_session(command: &mut Command) {
+    let leave = || Ok(nix::unistd::setsid().map(drop)?);
+    // SAFETY: `setsid` is async-signal-safe, and the closure does not allocate.
+    unsafe { command.pre_exec(leave) };
 }
 
-/// Restores the default action of every signal. `execve` does that only for signals with a handler.
-pub fn reset_signal_actions() {
-    for signal in 1..=libc::SIGRTMAX() {
-        // SAFETY: No code of this process runs for `SIG_DFL`. The call fails for the signals that libc reserves, and for
-        // those whose action cannot change.
-        unsafe { libc::signal(signal, libc::SIG_DFL) };
-    }
+/// Returns whether this process ignores a signal.
+#[must_use]
+pub fn is_ignored(signal: i32) -> bool {
+    // SAFETY: The struct has only integers and optional pointers.
+    let mut action: libc::sigaction = unsafe { mem::zeroed() };
+    // SAFETY: Without a new action, the call only writes to `action`.
+    let result = unsafe { libc::sigaction(signal, ptr::null(), &raw mut action) };
+    result == 0 && action.sa_sigaction == libc::SIG_IGN
 }

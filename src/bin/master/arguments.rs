@@ -17,7 +17,7 @@ use splitbrain_sim::experiment::HELP_WIDTH;
 
 pub use crashes::CrashesArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
-pub use grade::{GradeArguments, OnOrOff};
+pub use grade::GradeArguments;
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};

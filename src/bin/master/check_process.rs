@@ -12,10 +12,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGKILL, SIGTERM};
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::platform::platform;
 use splitbrain_sim::cluster::Interruption;
 
 use crate::arguments::CheckArguments;
-use crate::common::OWN_PROGRAM;
 
 /// The result of checking one history.
 #[derive(Serialize, Deserialize)]
@@ -98,7 +98,7 @@ impl<'a> CheckProcess<'a> {
             self.arguments;
         let limit = limits.run.map(|seconds| seconds.to_string());
         let options = [("model", model), ("initial", initial), ("consistency", consistency), ("wall-limit", &limit)];
-        let mut child = Command::new(OWN_PROGRAM)
+        let mut child = Command::new(platform().own_program())
             .args(["check", "--parent", &std::process::id().to_string()])
             .args(options.iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?))))
             .args(order.then_some("--order"))

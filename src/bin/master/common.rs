@@ -12,6 +12,7 @@ use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
 use splitbrain_golden::{Mode, SCRIPTS};
+use splitbrain_host::platform::platform;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
@@ -22,9 +23,6 @@ use splitbrain_sim::experiment::TABLE;
 
 use crate::arguments::{MasterArguments, WallLimits, WarningOptions};
 use crate::repeat::can_be_read_again;
-
-/// The path of this program, from which it starts its own processes. It stays valid if the file is replaced.
-pub const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// Returns whether a missing path or `-` stands for standard input.
 pub fn is_standard_input(path: Option<&Path>) -> bool {
@@ -199,7 +197,7 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
 
 /// Removes a directory when the returned value is dropped, or when the master ends in any other way.
 pub fn remove_at_exit(folder: &Path, interruption: &Interruption) -> Removal {
-    Removal::at_exit(interruption, folder, PathBuf::from(OWN_PROGRAM))
+    Removal::at_exit(interruption, folder, platform().own_program())
 }
 
 /// Creates a temporary directory that is [removed at exit](remove_at_exit).
@@ -227,5 +225,5 @@ pub fn spawner(
 /// Returns what starts nodes as processes of this program. They keep their files in the directory `nodes`.
 pub fn processes(nodes: PathBuf, limits: &WallLimits, interruption: &Interruption) -> Processes {
     let step_limit = Duration::from_secs(limits.step);
-    Processes::on_this_processor(PathBuf::from(OWN_PROGRAM), nodes, step_limit, interruption.clone())
+    Processes::on_this_processor(platform().own_program(), nodes, step_limit, interruption.clone())
 }

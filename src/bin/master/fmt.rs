@@ -1,9 +1,8 @@
 //! `master fmt`: writes a script in its canonical form, in lines or in YAML.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use rustix::fs::{fstat, stat};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_host::whole_file::write_whole;
 use splitbrain_script as script;
@@ -43,6 +42,6 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
 
 /// Returns whether standard output is redirected to this file.
 fn is_standard_output(path: &Path) -> bool {
-    let file = |path: &Path| fs::metadata(path).ok().filter(fs::Metadata::is_file).map(|file| (file.dev(), file.ino()));
-    file(path).is_some() && file(path) == file(Path::new("/proc/self/fd/1"))
+    let (Ok(file), Ok(output)) = (stat(path), fstat(std::io::stdout())) else { return false };
+    path.is_file() && file.st_dev == output.st_dev && file.st_ino == output.st_ino
 }

@@ -9,7 +9,7 @@ use splitbrain_grade::{BoxRules, Course, GradingEvent, read_scripts, summary_lin
 use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 
-use crate::arguments::{GradeArguments, OnOrOff};
+use crate::arguments::GradeArguments;
 use crate::common::{conclude, print_for_reader, prose, tell};
 use crate::search_progress::ProgressLine;
 
@@ -105,7 +105,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
         scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref())?,
         seeds: (first..=last).collect(),
         build: arguments.build.clone(),
-        rules: BoxRules { is_on: arguments.sandbox == OnOrOff::On, limits, shared, hidden },
+        rules: BoxRules { is_on: arguments.sandbox.into(), limits, shared, hidden },
         results: arguments.out.clone(),
         resume: arguments.resume,
         jobs: workers::count(arguments.jobs),

@@ -15,6 +15,7 @@ mod explore;
 mod explore_scope;
 mod findings;
 mod fmt;
+#[cfg(target_os = "linux")]
 mod grade;
 mod help;
 mod history;
@@ -44,7 +45,7 @@ use common::{explain, tell};
 use mimalloc::MiMalloc;
 use splitbrain_console::colour::{exit_with, with_suggestion};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
-use splitbrain_host::{diagnostic_log, signals};
+use splitbrain_host::{diagnostic_log, features, signals};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -67,7 +68,11 @@ fn main() -> ExitCode {
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
-        Some(MasterCommand::Grade(arguments)) => grade::grade(&arguments),
+        #[cfg(target_os = "linux")]
+        Some(MasterCommand::Grade(arguments)) if splitbrain_host::platform::platform().is_linux() => {
+            grade::grade(&arguments)
+        }
+        Some(MasterCommand::Grade(_)) => Err(features::needs_linux("grade submissions").into()),
         Some(MasterCommand::Compare(arguments)) => compare::compare(&arguments),
         Some(MasterCommand::Replay(arguments)) => replay::replay(&arguments),
         Some(MasterCommand::Show(arguments)) => show::show(&arguments),

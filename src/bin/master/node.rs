@@ -3,21 +3,22 @@
 //! The arguments are positional and are parsed without clap, which would take half a millisecond for each node.
 //! Guards and supervisors read their configuration from standard input.
 
+#[cfg(target_os = "linux")]
+mod linux;
+mod words;
+
 use std::ffi::{OsStr, OsString};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::process::ExitCode;
-use std::str::FromStr;
 
 use splitbrain_container as container;
 use splitbrain_container::receive_config;
 use splitbrain_explore::planted::PlantedBug;
-use splitbrain_host::features::HostFeature;
-use splitbrain_host::{diagnostic_log, fixed_modes};
+use splitbrain_host::fixed_modes;
+use splitbrain_host::platform::platform;
 use splitbrain_protocols::{Consistency, Protocol, node};
-#[cfg(target_arch = "x86_64")]
-use splitbrain_supervisor as supervisor;
 
-use crate::doctor::probe;
+use self::words::{Words, misuse, read, unknown};
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
@@ -33,7 +34,7 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
     let follow = || container::follow_parent(parent);
     let role: String = read(&words.next()?)?;
     if ["server", "client", "guard"].contains(&role.as_str()) {
-        container::name_this_process();
+        platform().name_this_process();
     }
     // These are the first processes of a node. The job of `master grade` writes results for the user, and keeps its umask.
     if ["server", "client", "guard", "within"].contains(&role.as_str()) {
@@ -57,75 +58,17 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
         }
         // A guard follows its parent by itself: it needs a signal that it can handle, because it has to end its program
         // first.
-        "guard" => return container::guard(parent, &receive_config()?, &words.command()?),
-        "sandbox" => return container::run_in_sandbox(&words.json()?, &words.command()?),
-        "grade" => {
-            diagnostic_log::inherit(None)?;
-            if let Some(grade) = splitbrain_grade::do_job(words.next()?.as_ref()) {
-                println!("{grade}");
-            }
-        }
-        "first" => return container::run_first_process(&words.command()?),
-        #[cfg(target_arch = "x86_64")]
-        "supervise" => return supervisor::supervise(&receive_config()?, &words.command()?),
-        "probe" => {
-            let feature =
-                HostFeature::ALL.get(read::<usize>(&words.next()?)?).ok_or_else(|| misuse("no such feature"))?;
-            follow()?;
-            return Ok(probe(*feature));
-        }
-        #[cfg(target_arch = "x86_64")]
-        "traced" => match supervisor::exec_traced(words.json()?, &words.command()?)? {},
-        "within" => {
-            let (first, folder) = (read(&words.next()?)?, words.next()?);
-            follow()?;
-            return container::run_in_namespaces(first, folder.as_ref(), &words.command()?);
-        }
-        "relay" => {
-            follow()?;
-            container::relay(&receive_config::<Vec<_>>()?)?;
-        }
+        "guard" if !platform().is_linux() => return container::guard(parent, &receive_config()?, &words.command()?),
         "remove" => container::remove_after_master(parent, words.next()?.as_ref())?,
+        #[cfg(target_os = "linux")]
+        _ => return linux::run(&role, parent, words),
+        #[cfg(not(target_os = "linux"))]
         _ => return Err(unknown(&role)),
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// The arguments that are not parsed yet.
-struct Words(std::vec::IntoIter<OsString>);
-
-impl Words {
-    fn next(&mut self) -> io::Result<OsString> {
-        self.0.next().ok_or_else(|| misuse("an argument is missing at the end"))
-    }
-
-    /// Parses the next argument as JSON.
-    fn json<T: serde::de::DeserializeOwned>(&mut self) -> io::Result<T> {
-        Ok(serde_json::from_str(&read::<String>(&self.next()?)?)?)
-    }
-
-    /// Returns the words after `--`: a program and its arguments.
-    fn command(mut self) -> io::Result<Vec<String>> {
-        match self.next()? {
-            word if word == "--" => self.0.map(|word| read(&word)).collect(),
-            word => Err(unknown(&word.to_string_lossy())),
-        }
-    }
-}
-
 fn protocol(name: &OsStr) -> io::Result<&'static Protocol> {
     let name: String = read(name)?;
     Protocol::named(&name).ok_or_else(|| unknown(&name))
-}
-
-fn read<T: FromStr>(word: &OsStr) -> io::Result<T> {
-    word.to_str().and_then(|text| text.parse().ok()).ok_or_else(|| unknown(&word.to_string_lossy()))
-}
-
-fn unknown(word: &str) -> io::Error {
-    misuse(format_args!("invalid argument `{word}`"))
-}
-
-fn misuse(what: impl std::fmt::Display) -> io::Error {
-    io::Error::new(ErrorKind::InvalidInput, format!("`master node` is for internal use only: {what}"))
 }

@@ -2,10 +2,10 @@
 //!
 //! A script from a pipe cannot be read again, so the command line has a placeholder for it.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{ShellCommand, limits};
+use splitbrain_host::platform::platform;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 
@@ -117,7 +117,7 @@ pub fn can_be_read_again(script: Option<&Path>) -> bool {
 
 /// Returns the path of the file that is standard input, if it is one, relative to the working directory.
 fn script_behind_standard_input() -> Option<PathBuf> {
-    let path = fs::read_link("/proc/self/fd/0").ok().filter(|path| path.is_file())?;
+    let path = platform().path_of_stdin().filter(|path| path.is_file())?;
     let here = std::env::current_dir().ok()?;
     Some(path.strip_prefix(here).map(Path::to_path_buf).unwrap_or(path))
 }

@@ -13,13 +13,14 @@ use splitbrain_golden::{
     EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
     Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
+use splitbrain_host::platform::platform;
 use splitbrain_host::whole_file::make_folder_of;
 use splitbrain_host::workers;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
-use crate::common::{OWN_PROGRAM, mode, tell};
+use crate::common::{mode, tell};
 use crate::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.
@@ -47,7 +48,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
             shard: arguments.shard,
         },
-        program: PathBuf::from(OWN_PROGRAM),
+        program: platform().own_program(),
         jobs: workers::count(arguments.jobs),
         repeat: arguments.repeat,
         mode,

@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::support::files::repository_view;
-use crate::support::python::program_paths;
+use crate::support::python::common_variables;
 use crate::support::waiting::holds_within;
 
 /// The longest that any run under test may take: one that takes longer hangs.
@@ -93,11 +93,16 @@ impl Run {
 
 /// `master`, to be started in a folder, and not in CI, wherever the tests run.
 pub fn master_in(folder: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
+    launcher_in(env!("CARGO_BIN_EXE_master"), folder)
+}
+
+/// Returns the command for a program that starts `master`, with the environment of [`master_in`].
+pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
+    let mut command = Command::new(program.as_ref());
     command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
-    command.envs(program_paths());
+    command.envs(common_variables());
     command
 }
 

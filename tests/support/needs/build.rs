@@ -16,7 +16,9 @@ fn main() -> ExitCode {
         return if ptrace::traceme().is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let features = [
-        ("ptrace", allows_ptrace()),
+        ("linux", is_linux()),
+        ("fixed_addresses", succeeds(Command::new("setarch").args(["-R", "true"]))),
+        ("ptrace", is_linux() && allows_ptrace()),
         ("namespaces", allows_namespaces()),
         ("tun", File::options().read(true).write(true).open("/dev/net/tun").is_ok()),
         ("root", geteuid().is_root()),
@@ -25,6 +27,15 @@ fn main() -> ExitCode {
     println!("cargo::rustc-env=OFFERED_FEATURES={}", offered.join(","));
     watch_installed_programs();
     ExitCode::SUCCESS
+}
+
+/// Returns false under the imitation of macOS too, which refuses `prctl`.
+fn is_linux() -> bool {
+    #[cfg(target_os = "linux")]
+    if nix::sys::prctl::get_child_subreaper().is_ok() {
+        return true;
+    }
+    false
 }
 
 fn allows_ptrace() -> bool {

@@ -10,7 +10,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
 /// Requirements that are not programs, with their descriptions. `build.rs` probes them.
-const FEATURES: [(&str, &str); 4] = [
+const FEATURES: [(&str, &str); 6] = [
+    ("linux", "Linux"),
+    ("fixed_addresses", "permission to turn off address randomization"),
     ("ptrace", "ptrace on x86-64"),
     ("namespaces", "permission to create namespaces"),
     ("tun", "access to /dev/net/tun"),
@@ -19,7 +21,7 @@ const FEATURES: [(&str, &str); 4] = [
 
 /// Declares what a test needs: `#[needs(python3, "redis-server", namespaces)]`, written above `#[test]`.
 ///
-/// A requirement is `ptrace`, `namespaces`, `tun`, `root`, or a program: a name on `PATH`, an absolute path, or several
+/// A requirement is one of the `FEATURES`, such as `ptrace`, or a program: a name on `PATH`, an absolute path, or several
 /// of these separated by `|`, of which one is enough. If a requirement is not met, the test is reported as ignored,
 /// with the reason. Under `--include-ignored`, as in CI, it then fails.
 #[proc_macro_attribute]

@@ -9,7 +9,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Stdio;
 
 use nix::fcntl::OFlag;
-use nix::pty::{grantpt, posix_openpt, ptsname_r, unlockpt};
+use nix::pty::{grantpt, posix_openpt, unlockpt};
 use nix::sys::termios::{LocalFlags, tcgetattr};
 
 pub struct PseudoTerminal {
@@ -24,7 +24,7 @@ impl PseudoTerminal {
     pub fn open() -> Self {
         let outer = posix_openpt(OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC).expect("a terminal");
         grantpt(&outer).and_then(|()| unlockpt(&outer)).expect("the terminal's other end");
-        let name = ptsname_r(&outer).expect("it has a name");
+        let name = rustix::pty::ptsname(&outer, []).expect("it has a name").into_string().expect("it is ASCII");
         let inner = File::options().read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(name);
         Self { outer: OwnedFd::from(outer).into(), inner: inner.expect("the terminal's other end") }
     }

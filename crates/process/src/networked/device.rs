@@ -1,4 +1,4 @@
-//! The network device of a node, which the master gets from the node's guard; and the segmentation of its packets.
+//! The network device of a node, which the master gets from the node's guard.
 
 use std::fs::File;
 use std::io;
@@ -10,9 +10,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use splitbrain_container::{NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_core::machine::Packet;
 use splitbrain_host::features::HostFeature;
-use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
 
 use crate::launcher::guard_config;
 
@@ -79,27 +77,4 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
             None => text,
         })),
     }
-}
-
-/// Splits a packet into those that a real network would carry. With segmentation offload (GSO) the kernel passes the
-/// device one large packet for many, and leaves the split to it.
-pub fn segment_packet(packet: &Packet) -> Vec<Packet> {
-    const MTU: usize = 1_500;
-    let split = || {
-        let header = VirtioNetHdr::decode(&packet.bytes).ok().filter(|header| header.gso_size > 0)?;
-        let mut whole = packet.bytes[VIRTIO_NET_HDR_LEN..].to_vec();
-        let count = whole.len().div_ceil(usize::from(header.gso_size)) + 1;
-        // Each part begins with a virtio header. Zeros mean that the part is a single packet.
-        let mut parts = vec![vec![0; VIRTIO_NET_HDR_LEN + MTU.max(usize::from(header.gso_size) + 120)]; count];
-        let mut lengths = vec![0; count];
-        let is_v6 = whole.first()? >> 4 == 6;
-        let count = gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, is_v6).ok()?;
-        let parts = parts.iter().zip(&lengths).take(count);
-        let single = |(part, length): (&Vec<u8>, &usize)| {
-            let bytes = part[..VIRTIO_NET_HDR_LEN + length].into();
-            Packet { kind: packet.kind.clone(), length: *length, bytes }
-        };
-        Some(parts.map(single).collect())
-    };
-    split().unwrap_or_else(|| vec![packet.clone()])
 }

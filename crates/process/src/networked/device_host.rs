@@ -22,9 +22,9 @@ use splitbrain_sim::cluster::{
     ErrorStream, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
     ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
 };
-use tun_rs::VIRTIO_NET_HDR_LEN;
 
-use crate::networked::device::{NodeNetwork, segment_packet};
+use crate::networked::device::NodeNetwork;
+use crate::networked::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 use crate::pipes::NodePipes;
 
 /// The most bytes that the device returns at once: a packet with its virtio header.

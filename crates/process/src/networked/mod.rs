@@ -7,6 +7,7 @@
 mod addresses;
 mod device;
 mod device_host;
+mod offload;
 
 pub use addresses::HostsFile;
 pub use device::StartedNode;

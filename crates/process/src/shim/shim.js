@@ -446,9 +446,19 @@ function takeOver(ofNodes, handed) {
     os[kind] = (...values) => real(...values.map(trueId));
   }
 
+  const hasProc = !process.env.SPLITBRAIN_MARK; // only the guard of the portable platform sets it
+
   /** The parent and the group of each process of the machine. */
   function processes() {
-    const found = new Map();
+    const found = new Map([[realProcess, { parent: realParent, group: realProcess }]]);
+    if (!hasProc) {
+      const { stdout } = require('child_process').spawnSync('/bin/ps', ['x', '-o', 'pid,ppid,pgid'], { detached: true });
+      for (const line of String(stdout).trim().split('\n').slice(1)) {
+        const [pid, parent, group] = line.trim().split(/ +/).map(Number);
+        found.set(pid, { parent, group });
+      }
+      return found;
+    }
     for (const entry of fs.readdirSync('/proc')) {
       if (!/^\d+$/.test(entry)) continue;
       try {

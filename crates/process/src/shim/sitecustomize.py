@@ -555,16 +555,27 @@ def take_over(folder):
 
         return Builtin(invent)
 
-    def groups_of_run():
-        """The group of each process below the guard, which is the parent of the node's first process."""
-        parents, groups = {}, {}
+    has_proc = "SPLITBRAIN_MARK" not in os.environ  # only the guard of the portable platform sets it
+
+    def list_processes():
+        """Yields the id, the parent and the group of each process."""
+        if not has_proc:
+            command = ["/bin/ps", "x", "-o", "pid,ppid,pgid"]
+            listed = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, start_new_session=True)
+            yield from map(bytes.split, listed.stdout.splitlines()[1:])
+            return
         for entry in filter(str.isdigit, os.listdir("/proc")):
             try:
                 with real_open(f"/proc/{entry}/stat", "rb") as file:
-                    parent, group = file.read().rpartition(b")")[2].split()[1:3]
+                    yield entry, *file.read().rpartition(b")")[2].split()[1:3]
             except OSError:
                 continue  # the process has ended
-            parents[int(entry)], groups[int(entry)] = int(parent), int(group)
+
+    def groups_of_run():
+        """The group of each process below the guard, which is the parent of the node's first process."""
+        parents, groups = {}, {real_getpid(): leader}
+        for pid, parent, group in list_processes():
+            parents[int(pid)], groups[int(pid)] = int(parent), int(group)
 
         own, guard = real_getpid(), parents.get(leader)
 
@@ -618,8 +629,10 @@ def take_over(folder):
     for function in ("getpriority", "setpriority", "setpgid", "tcsetpgrp", "waitpid", "wait4", "waitid", "posix_spawn", "posix_spawnp",
                      "sched_getaffinity", "sched_setaffinity", "sched_getparam", "sched_setparam", "sched_getscheduler",
                      "sched_setscheduler", "sched_rr_get_interval"):
-        setattr(os, function, with_true_ids(getattr(os, function)))
-    resource.prlimit = with_true_ids(resource.prlimit)
+        if hasattr(os, function):  # macOS lacks most of them
+            setattr(os, function, with_true_ids(getattr(os, function)))
+    if hasattr(resource, "prlimit"):
+        resource.prlimit = with_true_ids(resource.prlimit)
     fcntl.fcntl = Builtin(virtual_fcntl)
     if hasattr(sys, "remote_exec"):
         sys.remote_exec = Builtin(lambda pid, script, real=sys.remote_exec: real(id_in_run(pid), script))
@@ -765,7 +778,7 @@ def take_over(folder):
         # asyncio asks before each round of callbacks, and a message may take many.
         return lambda self, timeout=None: until_found(lambda: real(self, 0), timeout, allowed=32)
 
-    for kind in ("SelectSelector", "PollSelector", "EpollSelector", "DevpollSelector"):
+    for kind in ("SelectSelector", "PollSelector", "EpollSelector", "DevpollSelector", "KqueueSelector"):
         selector = getattr(selectors, kind, None)
         if selector is not None:
             selector.select = virtual_selector(selector.select)
@@ -783,9 +796,24 @@ def take_over(folder):
                 seconds = None if is_forever else timeout / parts_of_a_second
                 return until_found(lambda: self._real.poll(0, *rest), seconds)
 
+            def control(self, changes, count, timeout=None):
+                found = self._real.control(changes, count, 0)
+                return found if found or count == 0 else until_found(lambda: self._real.control(None, count, 0), timeout)
+
         return Polling
 
-    select.poll = virtual_polling(select.poll, 1000)
+    if hasattr(select, "kqueue"):
+        select.kqueue = virtual_polling(select.kqueue, 1)
+        # Unlike the other selectors, this one looks its class up when it is created. It must not wait twice.
+        create_selector = selectors.KqueueSelector.__init__
+
+        def create_with_real_kqueue(self):
+            create_selector(self)
+            self._selector = self._selector._real
+
+        selectors.KqueueSelector.__init__ = create_with_real_kqueue
+    if hasattr(select, "poll"):
+        select.poll = virtual_polling(select.poll, 1000)
     if hasattr(select, "epoll"):
         select.epoll = virtual_polling(select.epoll, 1)
 

@@ -81,3 +81,9 @@ pub enum OnOrOff {
     On,
     Off,
 }
+
+impl From<OnOrOff> for bool {
+    fn from(value: OnOrOff) -> Self {
+        value == OnOrOff::On
+    }
+}

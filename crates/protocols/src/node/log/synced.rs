@@ -25,7 +25,6 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use nix::errno::Errno;
-use nix::fcntl::{FallocateFlags, fallocate};
 
 use crate::node::log::folder::{FolderError, LockedFolder};
 use crate::node::log::medium::{Medium, Preamble};
@@ -110,7 +109,7 @@ impl SyncedLogFile {
         let mut room = bytes.next_multiple_of(ROOM_BYTES);
         let offset = |bytes: u64| i64::try_from(bytes).map_err(io::Error::other);
         loop {
-            match fallocate(&self.file, FallocateFlags::empty(), offset(self.end)?, offset(room)?) {
+            match allocate(&self.file, offset(self.end)?, offset(room)?) {
                 Ok(()) => {
                     self.room_end = self.end + room;
                     return Ok(());
@@ -125,6 +124,16 @@ impl SyncedLogFile {
             }
         }
     }
+}
+
+#[cfg(target_os = "linux")]
+fn allocate(file: &File, offset: i64, length: i64) -> nix::Result<()> {
+    nix::fcntl::fallocate(file, nix::fcntl::FallocateFlags::empty(), offset, length)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn allocate(_file: &File, _offset: i64, _length: i64) -> nix::Result<()> {
+    Err(Errno::ENOSYS)
 }
 
 impl Medium for SyncedLogFile {

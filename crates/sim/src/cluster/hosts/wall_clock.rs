@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use nix::poll::{PollFd, ppoll};
-use nix::sys::time::TimeSpec;
+use nix::poll::{PollFd, poll};
 use splitbrain_core::base::{Span, Time};
 
 /// The longest wait. After it the master checks whether the run was interrupted.
@@ -40,7 +39,11 @@ impl WallClock {
         }
         let left = Duration::from_micros(until.0 - now.0).min(LONGEST_WAIT);
         // An error is ignored: after an interrupted wait the caller waits again.
-        let _ = ppoll(pipes, Some(TimeSpec::from_duration(left)), None);
+        #[cfg(target_os = "linux")]
+        if nix::poll::ppoll(pipes, Some(left.into()), None) != Err(nix::Error::ENOSYS) {
+            return false;
+        }
+        let _ = poll(pipes, u16::try_from(left.as_micros().div_ceil(1_000)).unwrap_or(u16::MAX));
         false
     }
 }

@@ -116,9 +116,16 @@ pub enum SignalQueue {
 /// # Errors
 /// `ESRCH`.
 pub fn queued_signals(tid: Pid, queue: SignalQueue) -> io::Result<u64> {
+    /// The kernel's `ptrace_peeksiginfo_args`, which the crate `libc` lacks for musl.
+    #[repr(C)]
+    struct Request {
+        off: u64,
+        flags: u32,
+        nr: i32,
+    }
     const BATCH: usize = 16;
     let mut signals = 0;
-    let mut request = libc::ptrace_peeksiginfo_args { off: 0, flags: queue as u32, nr: BATCH as i32 };
+    let mut request = Request { off: 0, flags: queue as u32, nr: BATCH as i32 };
     loop {
         let mut infos = [[0_i32; SIGINFO_SIZE / size_of::<i32>()]; BATCH];
         // SAFETY: The kernel reads `request`, and writes at most `nr` values of `SIGINFO_SIZE` bytes to `infos`, which has

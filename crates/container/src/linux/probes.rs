@@ -7,11 +7,10 @@ use std::{fs, io};
 use nix::sched::CloneFlags;
 use splitbrain_sys::{ForkResult, fork};
 
-use crate::guard::disable_address_randomization;
-use crate::host_errors::while_trying;
-use crate::namespaces::{
-    NodeNamespaces, WITHOUT_NETWORK, create_device, enter_new_namespaces, mount_proc, start_loopback,
-};
+use crate::linux::guard::disable_address_randomization;
+use crate::linux::host_errors::while_trying;
+use crate::linux::namespaces::{WITHOUT_NETWORK, create_device, enter_new_namespaces, mount_proc, start_loopback};
+use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::exit_status;
 
 /// Turns address randomization off.

@@ -1,5 +1,5 @@
 //! Runs a program that uses TCP or UDP in Linux namespaces of its own. The program gets a host name, an address,
-//! [private directories](super::private_folders) in place of those by which programs on one machine meet, and one
+//! [private directories](crate::private_folders) in place of those by which programs on one machine meet, and one
 //! network device, whose packets the master reads and writes.
 //!
 //! Three processes form a chain, and each ends with the one before it:
@@ -31,22 +31,20 @@ use rustix::thread::{
     CapabilitySet, ThreadNameSpaceType, capabilities, configure_capability_in_ambient_set,
     move_into_thread_name_spaces, set_capabilities,
 };
-use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::ipv6_of;
 use splitbrain_core::wire::supervisor::crash_signal;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
-use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::command::{own_command, program_command};
-use crate::config::RawPath;
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
-use crate::host_errors::{is_refusal, refusal, while_trying};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::linux::host_errors::{is_refusal, refusal, while_trying};
+use crate::linux::mounts::mount_private_folders;
+use crate::linux::relay::{open_routes, start_relay};
+use crate::linux::socket_filter::restrict_socket_families;
+use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
-use crate::private_folders::mount_private_folders;
-use crate::process_tree::PEEK;
-use crate::relay::{RelayRoute, open_routes, start_relay};
-use crate::socket_filter::restrict_socket_families;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";
@@ -59,35 +57,6 @@ const MTU: u16 = 1_500;
 /// The namespaces of a node that do not need a network of its own: for mounts, the host name, and System V memory.
 pub(super) const WITHOUT_NETWORK: CloneFlags =
     CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
-/// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
-pub const REFUSED: u8 = 0;
-
-/// The namespaces of a node.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct NodeNamespaces {
-    /// The host name, which is the name of the node.
-    pub name: String,
-    /// The directories that stay shared with the user and with other nodes, even below a private directory.
-    pub shared: Vec<RawPath>,
-    /// In virtual time, the directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
-    pub nodes: Option<RawPath>,
-    /// In virtual time, the user that the script has named.
-    pub user: Option<String>,
-    /// In real time, the network device. With it the node also has network and PID namespaces.
-    pub device: Option<DeviceConfig>,
-}
-
-/// The network of a node in real time.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct DeviceConfig {
-    /// The address of the node.
-    pub address: Ipv4Addr,
-    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Next to it are
-    /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
-    pub hosts: RawPath,
-    /// The services outside of the run that the node may reach.
-    pub outside: Vec<RelayRoute>,
-}
 
 impl NodeNamespaces {
     /// Sets the host name, directories and user in the new namespaces of this process. Returns the private directories.
@@ -370,7 +339,9 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         match wait()? {
             WaitStatus::Exited(child, code) if child.as_raw() == program => {
                 // Processes that have lost their parent become children of the first one.
-                if code == 0 && waitid(Id::All, PEEK).is_ok() {
+                if code == 0
+                    && waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
+                {
                     eprintln!("{WENT_INTO_BACKGROUND}");
                 }
                 break code << 8;

@@ -11,7 +11,7 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_bind_recu
 use rustix::process::{pivot_root, umask};
 use serde::{Deserialize, Serialize};
 
-use crate::host_errors::while_trying;
+use crate::linux::host_errors::while_trying;
 
 /// The directories of the host that every sandbox can read.
 pub const SYSTEM_FOLDERS: [&str; 8] = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc"];

@@ -5,31 +5,22 @@
 //! the service.
 
 use std::io::{self, Write as _};
-use std::net::{SocketAddrV4, TcpListener};
+use std::net::TcpListener;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::TcpStream;
 
 use crate::command::own_command;
 use crate::config::encode_config;
 use crate::descriptors::{receive_descriptors, send_descriptors};
+use crate::node_namespaces::RelayRoute;
 
 /// The pause after a connection could not be accepted, for instance because too many files are open.
 const PAUSE: Duration = Duration::from_millis(50);
-
-/// A service outside of the run, and the address at which a node reaches it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct RelayRoute {
-    /// The address in the node's own loopback network.
-    pub from: SocketAddrV4,
-    /// The host and the port of the service, as the host resolves them.
-    pub to: (String, u16),
-}
 
 /// Starts a relay in the current network namespace of this process. It ends when the returned socket is closed.
 pub(super) fn start_relay(routes: &[RelayRoute]) -> io::Result<UnixStream> {

@@ -1,13 +1,9 @@
 //! Tells two failures of the host apart: a kernel that refuses isolation, and a resource that is used up. Only the
 //! first can be fixed by more privileges.
 
-use std::io::{self, ErrorKind, Write as _};
-use std::path::Path;
+use std::io;
 
 use nix::libc;
-
-/// The number of bytes that are written to find out whether a file system is full.
-const PROBE_BYTES: usize = 4096;
 
 /// The message of an error that more privileges or another kernel would fix.
 #[derive(Debug, thiserror::Error)]
@@ -36,14 +32,6 @@ pub(super) fn while_trying<E: Into<io::Error>>(what: &'static str) -> impl Fn(E)
         }
         error => refusal(format!("the kernel refused to {what}: {error}")),
     }
-}
-
-/// Returns the error of a write into `directory` if its file system is full. This writes a file, because quotas and
-/// reserved blocks count as well.
-#[must_use]
-pub fn full_file_system(directory: &Path) -> Option<io::Error> {
-    let written = tempfile::tempfile_in(directory).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
-    written.err().filter(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
 }
 
 #[cfg(test)]

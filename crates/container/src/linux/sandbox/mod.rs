@@ -28,21 +28,21 @@ use nix::libc;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::{dup2_stdin, dup2_stdout};
 use rustix::mount::{MountFlags, mount};
 use rustix::process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit};
 use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
+use splitbrain_host::platform::{Linux, Platform as _};
 use splitbrain_sys::{ForkResult, fork};
 
-use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::command::program_command;
-use crate::guard::{end_like, not_started};
-use crate::host_errors::{is_refusal, while_trying};
-use crate::namespaces::{enter_new_namespaces, map_ids, start_loopback};
-use crate::process_tree::{end_children, exit_status};
-use crate::socket_filter::restrict_socket_families;
+use crate::guard::{close_stdin_and_stdout, end_like, not_started, open_null};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::linux::host_errors::{is_refusal, while_trying};
+use crate::linux::namespaces::{enter_new_namespaces, map_ids, start_loopback};
+use crate::linux::socket_filter::restrict_socket_families;
+use crate::process_tree::exit_status;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
 pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
@@ -111,7 +111,7 @@ pub fn run_in_sandbox(sandbox: &Sandbox, words: &[String]) -> io::Result<ExitCod
 fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<ExitStatus> {
     // The guard sends SIGTERM to the whole process group, and means the program.
     SigSet::from(Signal::SIGTERM).thread_block()?;
-    let null = File::options().read(true).write(true).open("/dev/null")?;
+    let null = open_null()?;
     if sandbox.folders.is_some() {
         let others = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS;
         enter_new_namespaces(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | others)?;
@@ -131,12 +131,6 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     exit_status(first)?;
     let mut raw = [0; 4];
     Ok(ExitStatus::from_raw(status.read_exact(&mut raw).map_or(libc::SIGKILL, |()| i32::from_ne_bytes(raw))))
-}
-
-/// Closes standard input and output, so that the master sees their ends when the program closes them.
-fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
-    dup2_stdin(null)?;
-    Ok(dup2_stdout(null)?)
 }
 
 /// Starts the program, and returns how it has ended.
@@ -160,7 +154,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
         ExitStatus::from_raw(libc::SIGKILL)
     });
     if sandbox.folders.is_none() {
-        end_children(&Default::default());
+        Linux.end_descendants(&Default::default());
     }
     Ok(status)
 }

@@ -1,0 +1,81 @@
+//! What a [guard](crate::guard) adds on Linux: namespaces, fixed addresses, and fewer capabilities for the program.
+
+use std::convert::Infallible;
+use std::fs::File;
+use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::process::{ExitCode, exit};
+
+use nix::sys::personality::{self, Persona};
+use nix::sys::prctl::set_thp_disable;
+use nix::unistd::{Pid, dup2_stdin, setpgid};
+use splitbrain_sys::{ForkResult, fork};
+
+use crate::command::program_command;
+use crate::guard::{GuardConfig, Guarded, close_stdin_and_stdout, end_like, not_started, open_null, run_guarded};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+use crate::linux::ipc_keys::remove_listed_objects;
+use crate::linux::namespaces::{enter_private_folders, start_with_device};
+use crate::node_namespaces::NodeNamespaces;
+use crate::process_tree::follow_parent;
+
+/// Runs as a [guard](crate::guard()) that also isolates its program.
+///
+/// # Errors
+/// The kernel refuses, or the master is already gone. In both cases nothing was started.
+pub fn isolating_guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
+    if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
+        && !enter_private_folders(namespaces)?
+    {
+        // The master has the reason. The log of the node is no place for it.
+        return Ok(ExitCode::FAILURE);
+    }
+    // The directory of the list may be removed before this process ends.
+    let ipc_keys = config.ipc_keys.as_ref().map(File::open).transpose()?;
+    let status = run_guarded(master, config, || match &config.namespaces {
+        Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => start_with_device(namespaces, device, words),
+        _ => start(config.guarded, words),
+    });
+    if let Some(list) = ipc_keys {
+        remove_listed_objects(list);
+    }
+    status.map(end_like)
+}
+
+/// Starts the program in a process group of its own, with the guard's standard input and output.
+fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
+    let null = open_null()?;
+    let guard = i32::try_from(std::process::id()).expect("a process id");
+    let ForkResult::Parent { child: process } = fork()? else {
+        let Err(error) = become_program(guard, guarded, words, &null);
+        eprintln!("{error}");
+        exit(1)
+    };
+    // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
+    // sends signals to it. The slower one of them may fail.
+    let _ = setpgid(process, process);
+    close_stdin_and_stdout(&null)?;
+    Ok(process)
+}
+
+/// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
+fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -> io::Result<Infallible> {
+    follow_parent(guard)?;
+    setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
+    match guarded {
+        Guarded::Program => keep_capabilities(SERVER_CAPABILITIES)?,
+        Guarded::Helper => {}
+        Guarded::Build => dup2_stdin(null)?,
+    }
+    // If the kernel refuses this, the master warns.
+    let _ = disable_address_randomization();
+    // The allocator of the master refuses huge pages for its process, and programs inherit that.
+    let _ = set_thp_disable(false);
+    let error = program_command(words)?.exec();
+    Err(not_started(&words[0], &error))
+}
+
+/// Makes programs behave alike in every run even if they order sets by the addresses of their elements.
+pub(super) fn disable_address_randomization() -> nix::Result<()> {
+    personality::set(personality::get()? | Persona::ADDR_NO_RANDOMIZE).map(drop)
+}

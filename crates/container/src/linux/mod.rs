@@ -1,0 +1,32 @@
+//! Isolation, which exists only on Linux.
+//!
+//! - `guard.rs` starts a program with it.
+//! - `namespaces.rs` gives a program a network namespace, `mounts.rs` gives it a private `/tmp`, and `relay.rs` forwards
+//!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
+//! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
+//!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
+//! - `sandbox` runs an untrusted program, for `master grade`.
+
+mod capabilities;
+mod guard;
+mod host_errors;
+mod ipc_keys;
+mod mounts;
+mod namespaces;
+mod probes;
+mod relay;
+mod sandbox;
+mod socket_filter;
+
+pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+pub use guard::isolating_guard;
+pub use host_errors::{is_refusal, refusal};
+pub use ipc_keys::HostIpcKey;
+pub use namespaces::{WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces};
+pub use probes::{probe_fixed_addresses, probe_mounts, probe_network_device, probe_sandbox};
+pub use relay::relay;
+pub use sandbox::{
+    ExceededLimit, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxReport, enter_own_mounts,
+    is_disk_full, limit_folder, run_in_sandbox,
+};
+pub use socket_filter::restrict_socket_families;

@@ -1,0 +1,46 @@
+//! What the master asks of a guard that isolates a node. `linux/namespaces.rs` provides it.
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::RawPath;
+
+/// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
+pub const REFUSED: u8 = 0;
+
+/// The namespaces of a node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NodeNamespaces {
+    /// The host name, which is the name of the node.
+    pub name: String,
+    /// The directories that stay shared with the user and with other nodes, even below a private directory.
+    pub shared: Vec<RawPath>,
+    /// In virtual time, the directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
+    pub nodes: Option<RawPath>,
+    /// In virtual time, the user that the script has named.
+    pub user: Option<String>,
+    /// In real time, the network device. With it the node also has network and PID namespaces.
+    pub device: Option<DeviceConfig>,
+}
+
+/// The network of a node in real time.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DeviceConfig {
+    /// The address of the node.
+    pub address: Ipv4Addr,
+    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Next to it are
+    /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
+    pub hosts: RawPath,
+    /// The services outside of the run that the node may reach.
+    pub outside: Vec<RelayRoute>,
+}
+
+/// A service outside of the run, and the address at which a node reaches it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RelayRoute {
+    /// The address in the node's own loopback network.
+    pub from: SocketAddrV4,
+    /// The host and the port of the service, as the host resolves them.
+    pub to: (String, u16),
+}

@@ -1,0 +1,117 @@
+//! The platform Linux, whose kernel signals the end of a parent, and hands orphans to a subreaper.
+
+mod children;
+mod waiting;
+
+use std::collections::BTreeSet;
+use std::ffi::CString;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::LazyLock;
+use std::{env, fs, io};
+
+use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use nix::sys::prctl;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::{Pid, gettid};
+use rustix::fs::{StatVfsMountFlags, statvfs};
+
+use super::{Platform, ProcessMark};
+
+/// This path stays valid when the file is replaced, as by a build during a run.
+const OWN_PROGRAM: &str = "/proc/self/exe";
+
+/// See [`Platform`].
+pub struct Linux;
+
+impl Linux {
+    /// A chroot may lack `/proc`, and a CPU emulator `prctl`.
+    pub(super) fn is_usable() -> bool {
+        static IS_USABLE: LazyLock<bool> =
+            LazyLock::new(|| prctl::get_child_subreaper().is_ok() && Path::new(OWN_PROGRAM).is_symlink());
+        *IS_USABLE
+    }
+}
+
+impl Platform for Linux {
+    fn is_linux(&self) -> bool {
+        true
+    }
+
+    fn own_program(&self) -> PathBuf {
+        OWN_PROGRAM.into()
+    }
+
+    fn path_of_stdin(&self) -> Option<PathBuf> {
+        fs::read_link("/proc/self/fd/0").ok()
+    }
+
+    fn thread_id(&self) -> i32 {
+        gettid().as_raw()
+    }
+
+    fn spawn(&self, command: &mut Command) -> io::Result<Child> {
+        command.spawn()
+    }
+
+    fn signal_at_end_of(&self, _parent: Pid, signal: Signal) -> io::Result<()> {
+        Ok(prctl::set_pdeathsig(signal)?)
+    }
+
+    fn track_descendants(&self) -> io::Result<BTreeSet<i32>> {
+        prctl::set_child_subreaper(true)?;
+        // The test without children is cheap, and the scan may read all of /proc.
+        Ok(if children::is_childless() { BTreeSet::new() } else { children::children().collect() })
+    }
+
+    fn kill_group(&self, group: Pid, _mark: &ProcessMark) {
+        // An error is ignored: `end_descendants` kills what is left.
+        let _ = killpg(group, Signal::SIGKILL);
+    }
+
+    fn end_descendants(&self, spared: &BTreeSet<i32>) {
+        children::end_children(spared);
+    }
+
+    fn reap_all_but(&self, child: Pid) {
+        children::reap_all_but(child);
+    }
+
+    fn forbid_core_dump(&self) {
+        // `RLIMIT_CORE` does not apply to dumps that go to a program.
+        let _ = prctl::set_dumpable(false);
+    }
+
+    fn name_this_process(&self) {
+        // The kernel names a process after its file, which for all nodes is `exe`.
+        if let Ok(name) = CString::new(env::args_os().next().unwrap_or_default().into_encoded_bytes()) {
+            let _ = prctl::set_name(&name);
+        }
+    }
+
+    fn current_cpu(&self) -> Option<usize> {
+        sched_getcpu().ok()
+    }
+
+    fn cpus_of(&self, thread: Pid) -> Vec<usize> {
+        let set = sched_getaffinity(thread).unwrap_or_default();
+        (0..CpuSet::count()).filter(|cpu| set.is_set(*cpu) == Ok(true)).collect()
+    }
+
+    fn set_cpus(&self, thread: Pid, cpus: &[usize]) {
+        let mut set = CpuSet::new();
+        for &cpu in cpus {
+            let _ = set.set(cpu);
+        }
+        let _ = sched_setaffinity(thread, &set);
+    }
+
+    fn is_noexec(&self, directory: &Path) -> bool {
+        statvfs(directory).is_ok_and(|mount| mount.f_flag.contains(StatVfsMountFlags::NOEXEC))
+    }
+
+    fn waits_for_input(&self, process: i32, thread: &Path) -> bool {
+        waiting::waits_without_timeout(thread) == Some(true)
+            && waiting::has_only_idle_descriptors(process) == Some(true)
+    }
+}

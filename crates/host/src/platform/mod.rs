@@ -1,0 +1,113 @@
+//! What the programs do differently on Linux and on other systems, such as macOS.
+//!
+//! `posix` is compiled everywhere, and also serves a Linux without `/proc` or `prctl`. So the code that a Mac runs can
+//! be tested on Linux, with the same binaries.
+//!
+//! Deliberately missing: isolation and supervision. They exist only on Linux, and `features.rs` refuses them elsewhere.
+
+#[cfg(target_os = "linux")]
+mod linux;
+mod posix;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use rustix::fs::OFlags;
+
+#[cfg(target_os = "linux")]
+pub use linux::Linux;
+pub use posix::{ProcessMark, await_end_of_parent};
+
+/// The locale of nodes. Older versions of macOS have no `C.UTF-8`.
+pub const LOCALE: &str = if cfg!(target_os = "macos") { "en_US.UTF-8" } else { "C.UTF-8" };
+
+/// The flag with which a file is read without a change of its access time, if there is one.
+#[cfg(target_os = "linux")]
+pub(crate) const NO_ATIME: Option<OFlags> = Some(OFlags::NOATIME);
+#[cfg(not(target_os = "linux"))]
+pub(crate) const NO_ATIME: Option<OFlags> = None;
+
+/// Returns the platform of this host.
+#[must_use]
+pub fn platform() -> &'static dyn Platform {
+    #[cfg(target_os = "linux")]
+    if Linux::is_usable() {
+        return &Linux;
+    }
+    &posix::Posix
+}
+
+/// The services of an operating system. Those with a default only add speed or detail.
+pub trait Platform {
+    /// Returns whether the features of Linux can be tried.
+    fn is_linux(&self) -> bool;
+
+    /// Returns a path that starts this program again.
+    fn own_program(&self) -> PathBuf;
+
+    /// Returns the path of the file that is standard input.
+    fn path_of_stdin(&self) -> Option<PathBuf>;
+
+    /// Returns a number that tells this thread from those of other processes. On Linux it is the thread's id.
+    fn thread_id(&self) -> i32;
+
+    /// Starts a child that inherits no pipe which another thread creates for its own child.
+    ///
+    /// # Errors
+    /// The program cannot be started.
+    fn spawn(&self, command: &mut Command) -> io::Result<Child>;
+
+    /// Has `signal` sent to this process when `parent` ends. On Linux the end of the thread that started it counts.
+    ///
+    /// # Errors
+    /// The kernel refuses.
+    fn signal_at_end_of(&self, parent: Pid, signal: Signal) -> io::Result<()>;
+
+    /// Prepares for [`Platform::end_descendants`]. Returns the children that it should spare, because they exist already.
+    ///
+    /// # Errors
+    /// The kernel refuses.
+    fn track_descendants(&self) -> io::Result<BTreeSet<i32>>;
+
+    /// Kills the process group of a child that is not reaped yet, and whose environment has `mark`.
+    fn kill_group(&self, group: Pid, mark: &ProcessMark);
+
+    /// Kills what is left of the processes below this one, in whatever group or session.
+    fn end_descendants(&self, spared: &BTreeSet<i32>);
+
+    /// Reaps the adopted children that have ended. The pid of `child` stays its own until it is reaped.
+    fn reap_all_but(&self, _child: Pid) {}
+
+    /// Keeps this process from leaving a core dump.
+    fn forbid_core_dump(&self);
+
+    /// Makes the first word of the command line the name of this process in `ps`.
+    fn name_this_process(&self) {}
+
+    /// Returns the CPU on which this thread runs.
+    fn current_cpu(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the CPUs on which a thread may run. 0 is the calling thread.
+    fn cpus_of(&self, _thread: Pid) -> Vec<usize> {
+        Vec::new()
+    }
+
+    /// Binds a thread, and the processes that it starts from now on, to some CPUs, if that is possible.
+    fn set_cpus(&self, _thread: Pid, _cpus: &[usize]) {}
+
+    /// Returns whether a directory is known to be on a mount whose files cannot be executed.
+    fn is_noexec(&self, _directory: &Path) -> bool {
+        false
+    }
+
+    /// Returns whether a thread of `process`, given by its directory in `/proc`, is known to wait only for input.
+    fn waits_for_input(&self, _process: i32, _thread: &Path) -> bool {
+        false
+    }
+}

@@ -1,0 +1,20 @@
+//! What only the supervisor and the isolation of nodes need.
+
+#[cfg(target_arch = "x86_64")]
+mod cpu;
+mod cpu_clocks;
+mod fork;
+pub mod ipc;
+pub mod ptrace;
+mod reset;
+#[cfg(target_arch = "x86_64")]
+mod tsc;
+
+#[cfg(target_arch = "x86_64")]
+pub use cpu::cpuid;
+pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
+pub use fork::fork;
+pub use nix::unistd::ForkResult;
+pub use reset::{close_other_fds_on_exec, reset_signal_actions};
+#[cfg(target_arch = "x86_64")]
+pub use tsc::TscTrap;

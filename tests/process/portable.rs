@@ -1,0 +1,74 @@
+//! Runs the code that macOS uses, with the syscalls of Linux refused and `/proc` hidden. `orphans.rs` tests its cleanup.
+
+use std::process::Command;
+
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, launcher_in, master_in};
+use crate::support::files::repository_view;
+use crate::support::hosts::{RESTRICT, master_on};
+
+const PYTHON_OF_MACOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/process/python_of_macos");
+
+fn master_without_proc() -> Command {
+    let mut command = launcher_in("unshare", repository_view());
+    command.args(["-rm", "sh", "-c", "mount -t tmpfs none /proc && exec \"$@\"", "sh"]).arg(&*RESTRICT);
+    command.args(["posix", env!("CARGO_BIN_EXE_master")]);
+    command
+}
+
+#[track_caller]
+fn passing(command: &mut Command, script: &str) -> String {
+    let output = Run::begin(command, script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn all_golden_files_pass() {
+    let report = passing(master_without_proc().current_dir(env!("CARGO_MANIFEST_DIR")).arg("test"), "");
+    assert!(report.contains(" passed"), "{report}");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn a_transcript_is_the_same_as_on_linux() {
+    let script = include_str!("../../scripts/failover.yaml");
+    assert_eq!(
+        passing(master_without_proc().arg("-v"), script),
+        passing(master_in(repository_view()).arg("-v"), script)
+    );
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn what_needs_linux_says_so_and_names_the_container() {
+    let server = |network| format!("run \"sleep 9\" network={network}\ncluster servers=1\n");
+    for (arguments, script) in [
+        ("--time auto", server("ip")),
+        ("--time wall", server("ip")),
+        ("--time virtual", server("localhost")),
+        ("--time virtual", "run \"sh tests/maelstrom/echo.sh\"\nnodes 1\n".to_owned()),
+        ("crashes examples/disks/early-rename.txt", String::new()),
+        ("grade --box off --scripts scripts --out grades ada", String::new()),
+    ] {
+        let said = golden(&Run::begin(master_on("posix", repository_view()).args(arguments.split(' ')), script).end());
+        assert!(
+            said.starts_with("exit code: 4") && said.contains("use Linux, as in `docker run"),
+            "{arguments}: {said}"
+        );
+    }
+}
+
+#[needs(cc, python3, ptrace, "/bin/ps")]
+#[test]
+fn the_python_of_macos_runs_in_virtual_time() {
+    let script = format!(
+        "run \"python3 -B '{PYTHON_OF_MACOS}/echo.py'\"\nnodes 1\nworkload echo rate=5 time=1s\nrequire availability == 1\n"
+    );
+    let mut master = master_on("posix", repository_view());
+    let output = passing(master.args(["--time", "virtual"]).env("PYTHONPATH", PYTHON_OF_MACOS), &script);
+    assert!(output.contains("echo: valid"), "{output}");
+}
