@@ -3,14 +3,15 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+checkout=$PWD
+[[ ${CARGO_TARGET_DIR:=target} == /* ]] || CARGO_TARGET_DIR=$checkout/$CARGO_TARGET_DIR
 export CARGO_TARGET_DIR    # also for the packages outside the workspace
 export CARGO_INCREMENTAL=0 # everything is built once
 # The slow tests save more time in an optimized build than that build costs.
 export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
 export CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=true
 # The slow tests keep their CPUs busy, and have time limits.
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 1))}
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1))}
 # Tools, and builds that must not replace the ordinary one.
 cache=$CARGO_TARGET_DIR/ci
 
@@ -102,29 +103,67 @@ install_test_programs() {
 }
 
 ARM64=aarch64-unknown-linux-gnu
+# The Rust of release archives, and of the checks for macOS.
+RELEASE_RUST=1.94.0
 
-# Switches this stage to the oldest supported Rust, with the standard library for arm64.
-use_oldest_rust() {
-  local version toolchain
-  version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-  if command -v micromamba >/dev/null; then
-    toolchain=$cache/rust-$version
+# use_rust VERSION TARGET...: switches this stage to a version of Rust, with the standard libraries for more targets.
+use_rust() {
+  local toolchain=$cache/rust-$1 target packages=(rust "rust-std-$(uname -m)-unknown-linux-gnu")
+  if [ "$(uname)" = Linux ] && command -v micromamba >/dev/null; then
+    for target in "${@:2}"; do
+      toolchain+=-$target
+      if [[ $target == *-musl ]]; then
+        # conda-forge has no standard library for musl, so Cargo compiles one.
+        packages+=(rust-src)
+        export RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_BUILD_STD=std
+      else
+        packages+=("rust-std-$target")
+      fi
+    done
     # Its dependencies are a C compiler and a C library, which this machine has.
-    install_conda "$toolchain" --no-deps {rust,"rust-std-$(uname -m)-unknown-linux-gnu","rust-std-$ARM64"}"=$version"
+    install_conda "$toolchain" --no-deps "${packages[@]/%/=$1}"
   else
-    rustup toolchain install "$version" --profile minimal --target "$ARM64" --no-self-update
-    toolchain=$(rustup run "$version" rustc --print sysroot)
+    rustup toolchain install "$1" --profile minimal --no-self-update
+    rustup target add --toolchain "$1" "${@:2}"
+    toolchain=$(rustup run "$1" rustc --print sysroot)
   fi
-  export PATH="$toolchain/bin:$PATH" CARGO_TARGET_DIR=$cache/oldest-rust
-  rustc --version | grep -F "rustc $version."
+  export PATH="$toolchain/bin:$PATH" CARGO_TARGET_DIR=$cache/built-with-$1
+  rustc --version | grep -F "rustc $1"
 }
 
-# Runs `cargo check` for arm64. The setting skips the C code of mimalloc, which would need a cross compiler.
-check_arm64() {
-  cargo check --locked --target "$ARM64" --config "target.$ARM64.mimalloc.rustc-link-lib=[]" "$@"
+use_oldest_rust() {
+  use_rust "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)" "$ARM64"
 }
 
-mapfile -t longest_tests < <(grep -vE '^(#|$)' .ci/longest-tests.txt)
+# Provides `cargo zigbuild`. Zig compiles C and links for musl and macOS, without an SDK.
+use_zig() {
+  [ -x "$cache/zig/bin/pip" ] || python3 -m venv "$cache/zig"
+  "$cache/zig/bin/pip" install --quiet --disable-pip-version-check cargo-zigbuild==0.24.1 ziglang==0.14.1
+  export PATH="$cache/zig/bin:$PATH" XDG_CACHE_HOME=$cache/zig/cache
+}
+
+# check_for TARGET OPTION...: runs `cargo check`. The setting skips the C code of mimalloc, which needs a cross compiler.
+check_for() {
+  cargo check --locked --config "target.$1.mimalloc.rustc-link-lib=[]" --target "$@"
+}
+
+# Prints the lines that follow a command in the README.
+readme_output_of() {
+  awk -v command="\$ $1" '/^(\$ |```)/ { inside = ($0 == command); next } inside' "$checkout/README.md" | grep .
+}
+
+# check_installation DIRECTORY: checks that the programs in a directory start, and run the first script of the README.
+check_installation() {
+  local program expected
+  for program in master server client; do
+    "$1/$program" --version
+  done
+  expected=$(readme_output_of 'cargo run -- < scripts/failover.yaml')
+  readme_output_of 'cat scripts/failover.yaml' | "$1/master" | diff -u <(echo "$expected") -
+}
+
+# The Bash of macOS has no `mapfile`.
+read -ra longest_tests < <(grep -vE '^(#|$)' .ci/longest-tests.txt | xargs)
 
 # Builds the tests. Fails if an entry of longest-tests.txt is not the name of an ignored test.
 build_tests() {
