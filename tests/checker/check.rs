@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use test_needs::needs;
+
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
 
@@ -264,6 +266,7 @@ fn the_wall_limit_ends_a_check_with_a_verdict() {
     assert!(said.contains("history: holds: 1 operation"), "{said}");
 }
 
+#[needs(linux)]
 #[test]
 fn a_history_that_does_not_fit_into_memory_is_undecided() {
     let mut master = Command::new("prlimit");

@@ -10,7 +10,7 @@ use crate::support::python::python_interpreter;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_gateway_takes_requests_to_a_server_that_talks_tcp() {
     let script = "cluster servers=1

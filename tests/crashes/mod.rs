@@ -187,7 +187,7 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn outcomes_that_leave_the_same_files_are_run_once() {
     let ending = ENDING.replace("true", "sh -c 'stat -c %s {data}/1.log >> lengths || echo none >> lengths'");

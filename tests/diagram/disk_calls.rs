@@ -22,7 +22,7 @@ crash s2 after 1 calls
 expect exec s1 "cat {data}/wal" contains b
 "#;
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn ordinary_calls_are_folded_unless_each_is_asked_for() {
     let views = [&[][..], &["--type", "io"], &["--why", "exec cat"]];

@@ -31,7 +31,7 @@ fn operations_and_faults_are_merged_in_the_order_of_their_events() {
     assert_output!(views.map(|options| shown(script, options)).join("\n"));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn no_line_of_a_log_is_clipped_or_omitted() {
     let long = "word ".repeat(60) + "end";
@@ -86,7 +86,7 @@ fn an_error_has_its_text() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_violated_assertion_is_printed_once() {
     let assertion = json!({"antithesis_assert": {

@@ -21,7 +21,7 @@ fn said(words: &[&str]) -> String {
 pub fn shown(script: &str, options: &[&str]) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("a file");
-    let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+    let mut master = crate::support::binary::master_in(".".as_ref());
     let output = master.args(["show", "run.txt"]).args(options).env("COLUMNS", "0").current_dir(folder.path()).output();
     golden(&output.expect("the master"))
 }
@@ -283,7 +283,7 @@ fn a_failed_expectation_names_the_write_that_its_read_missed() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_missed_write_of_a_command_is_found_by_its_words() {
     for (expectation, is_missed) in [

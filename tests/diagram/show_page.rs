@@ -33,7 +33,7 @@ const ERRORS: &str = "window.errors = [];\n\
 /// The time limit for the browser, which needs much less.
 const BOUND: Duration = Duration::from_secs(90);
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn the_page_shows_what_the_trace_says() {
     let browser = browser();
@@ -84,7 +84,7 @@ fn first_sight(script: &str, options: &[&str]) -> String {
     seen["lines"].as_str().expect("a text").replace('\u{a0}', " ")
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn a_failed_expectation_is_one_click_from_the_lost_write() {
     let script = "cluster servers=2 clients=2\nput c1 color green\nstabilize\ncut s1 -> s2\nput c1 color <b>red\n\
@@ -93,7 +93,7 @@ fn a_failed_expectation_is_one_click_from_the_lost_write() {
     assert_output!(seen);
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
     let script = include_str!("../planted/raft-reads-by-old-heartbeats.txt");
@@ -101,7 +101,7 @@ fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
     assert_output!(seen);
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 #[ignore = "slow"]
 fn the_page_opens_on_a_read_and_the_write_that_it_missed_with_labels_off_the_lines() {
@@ -120,7 +120,7 @@ fn the_page_opens_on_a_read_and_the_write_that_it_missed_with_labels_off_the_lin
 const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\"\nnodes 3\n\
     workload broadcast rate=40 time=4s\nwait 500ms\nisolate n2\nwait 150ms\nheal\n";
 
-#[needs(python3, "chromium|chromium-browser|google-chrome")]
+#[needs(python3, "chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 #[ignore = "slow"]
 fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
@@ -128,7 +128,7 @@ fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
     assert_output!(seen);
 }
 
-#[needs(python3, "chromium|chromium-browser|google-chrome")]
+#[needs(python3, "chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 #[ignore = "slow"]
 fn transactions_without_an_order_are_a_cycle() {
@@ -137,7 +137,7 @@ fn transactions_without_an_order_are_a_cycle() {
     assert_output!(seen);
 }
 
-#[needs(python3, "chromium|chromium-browser|google-chrome")]
+#[needs(python3, "chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 #[ignore = "slow"]
 fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
@@ -151,7 +151,7 @@ fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
     assert_output!(lines.replace('\u{a0}', " "));
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn equal_lost_messages_share_a_link_with_their_times() {
     let driver =
@@ -161,7 +161,7 @@ fn equal_lost_messages_share_a_link_with_their_times() {
 }
 
 /// The run has the elements 6 and 60 to 69, and messages with the number 6.
-#[needs("chromium|chromium-browser|google-chrome", python3)]
+#[needs("chromium|chromium-browser|google-chrome", python3, namespaces)]
 #[test]
 #[ignore = "slow"]
 fn a_number_is_found_where_it_is_a_value() {
@@ -172,7 +172,7 @@ fn a_number_is_found_where_it_is_a_value() {
     assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on 6 6"))), "{seen:#}");
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn the_page_opens_with_the_part_that_the_options_choose() {
     let script = "cluster servers=2 clients=2\nput c1 a 1\nwait 1s\nput c2 b 2\nwait 1s\nget c1 b\n";
@@ -188,7 +188,7 @@ fn the_page_opens_with_the_part_that_the_options_choose() {
     assert_eq!(why["chosen"], "c1 get b → 2");
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 #[ignore = "slow"]
 fn the_page_says_how_many_nodes_are_out_of_sight() {
@@ -206,7 +206,7 @@ fn the_page_says_how_many_nodes_are_out_of_sight() {
     );
 }
 
-#[needs("chromium|chromium-browser|google-chrome")]
+#[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
 fn two_runs_open_with_their_first_difference_in_the_middle() {
     let script = "protocol raft\ncluster servers=3 clients=1\nnominate s1\nput c1 a 1\nput c1 a 2\nput c1 a 3\nloss * * 30%\n\

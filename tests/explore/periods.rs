@@ -128,7 +128,7 @@ fn with_consoles(lines: &str, arguments: &str) -> String {
     master(&directory, &script, arguments)
 }
 
-#[needs(python3, ptrace, namespaces)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_fault_can_follow_a_typed_line_at_once_only_in_a_period() {
     let check = "all: show\nexpect outputs equal\n";

@@ -67,7 +67,7 @@ fn a_script_may_end_with_exit() {
     failing_script("steps:\n  - run: sh server.sh\n  - nodes: 1\n  - exit\n");
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn without_a_workload_faults_last_ten_seconds() {
     let script = "run \"sh -c 'sleep 9.9; exit 7'\" network=ip\ncluster servers=2\n";

@@ -8,6 +8,7 @@ use std::process::{Child, Command};
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use test_needs::needs;
 
 use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL};
@@ -110,6 +111,7 @@ fn in_ci_nothing_is_written_and_nothing_is_run() {
 }
 
 /// The runner dies while it writes: a limit on the length of files ends it at the hundredth byte.
+#[needs(linux)]
 #[test]
 fn a_crash_while_a_golden_is_written_leaves_the_old_one() {
     let waiting = WaitingScript::new(SMALL.replace("joinServer 0\n", ""));
@@ -153,6 +155,7 @@ fn two_runners_may_accept_at_once() {
     assert_eq!(folder.test(&[]).code, 0);
 }
 
+#[needs(linux)]
 #[test]
 fn a_folder_that_cannot_be_written_is_named_and_the_others_are_told_of() {
     let folder = Folder::with(&[("a.txt", SMALL), ("b.txt", SMALL)]);

@@ -499,6 +499,7 @@ fn is_a_file_that_is_no_program() {
 }
 
 /// An included server is killed from outside between two steps.
+#[needs(linux)]
 #[test]
 fn is_killed_from_outside() {
     let program = Case { node: "kills_a_sibling", ..Case::default() };
@@ -514,6 +515,7 @@ fn is_killed_from_outside() {
 // The end of a run.
 
 /// An included client dies, and no command depends on it after that.
+#[needs(linux)]
 #[test]
 fn kills_a_client_at_the_end() {
     let script = "joinServer 0\njoinClient 1 0\nprintStore 0\n";

@@ -26,7 +26,7 @@ cluster servers=3
     assert!(end.is_some_and(|seconds| seconds < 6.0), "{transcript}");
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_server_that_listens_elsewhere_is_told_where() {
     let script = "run \"python3 -m http.server 8080 --bind 0.0.0.0\" port=80\ncluster servers=1\n";
@@ -58,7 +58,7 @@ fn root_without_all_rights_is_told_how_to_get_them() {
 }
 
 /// A server that takes long to listen again delays nobody else.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn nobody_waits_for_a_server_that_begins_slowly() {
     let script = "run \"sh -c 'test {name} = s2 && sleep 3; exec python3 tests/sockets/store.py'\" port=6379

@@ -578,6 +578,7 @@ fn a_node_gets_every_signal_that_it_may_want_to_catch() {
     assert_eq!((mask("Blk"), mask("Ign") & wanted), (0, 0));
 }
 
+#[needs(linux)]
 #[test]
 fn a_node_gets_the_documented_environment_and_nothing_else() {
     let page = read("docs/node-protocol.md");
@@ -618,6 +619,7 @@ fn a_program_has_a_home_where_master_has_none() {
 }
 
 /// A terminal that is closed sends SIGHUP. Here the server sends it to the master, which is the parent of its guard.
+#[needs(linux)]
 #[test]
 fn a_run_under_nohup_goes_on_when_its_terminal_is_closed() {
     let hangs_up = r#"kill -HUP "$(cut -d" " -f4 "/proc/$PPID/stat")"; exec "$0""#;

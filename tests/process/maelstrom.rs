@@ -70,7 +70,7 @@ fn promises_of_javascript() {
     every_run_is_the_same("node", "promises.js");
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn files_stay_when_a_server_is_killed() {
     let script = "run \"python3 tests/maelstrom/files.py\"\ncluster servers=1 clients=1\nput c1 a 1\nkill s1\nrestart s1\n\
@@ -160,7 +160,7 @@ fn chance_and_time_are_the_same_in_each_run() {
 }
 
 /// The process id that a program sees is invented, and may be that of any other process on the machine.
-#[needs(python3, node)]
+#[needs(python3, node, ptrace)]
 #[test]
 fn programs_signal_only_themselves_and_what_they_have_started() {
     let calls = "call n0 {\"type\":\"signal\"}\ncall n0 {\"type\":\"signal_later\"}\nkill n0\nrestart n0\n\
@@ -203,7 +203,7 @@ fn printed(script: &str) -> String {
     golden(&Run::start(&[], script).end())
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_server_may_pass_a_request_on_in_the_name_of_its_client() {
     let script = "run \"python3 tests/maelstrom/proxy.py\"\ncluster servers=3 clients=3\nput c3 a 1\nget c2 a\n";

@@ -42,11 +42,18 @@ fn a_transcript_is_the_same_as_on_linux() {
     );
 }
 
-#[needs(cc, ptrace)]
+#[needs(cc, python3, ptrace)]
 #[test]
 fn what_needs_linux_says_so_and_names_the_container() {
     let server = |network| format!("run \"sleep 9\" network={network}\ncluster servers=1\n");
+    let python = |rest: &str| format!("run \"python3 tests/maelstrom/signals.py\"{rest}\n");
     for (arguments, script) in [
+        ("--time auto", python(" threads=random\nnodes 1")),
+        ("--time auto", python("\nnodes 1\n! crash n0")),
+        ("--time auto", python("\nnodes 1\ndisk n0 full")),
+        ("crashes /dev/stdin", python("\nnodes 1\ncrash n0\nrestart n0")),
+        ("explore --script /dev/stdin --faults power", python("\nnodes 1\nworkload echo")),
+        ("explore --script /dev/stdin --faults survivable", python("\nnodes 1\nworkload echo")),
         ("--time auto", server("ip")),
         ("--time wall", server("ip")),
         ("--time virtual", server("localhost")),

@@ -71,6 +71,8 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         &[
             "crates/disk/src/outside.rs",
             "crates/host/src/original_file.rs",
+            "crates/host/src/platform",
+            "crates/process/src/moved_files.rs",
             "crates/process/src/user_files.rs",
             "crates/realtime/src/system.rs",
         ],
@@ -106,7 +108,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "time::Duration",
         &[
             "crates/container",
-            "crates/host/src/platform/posix",
+            "crates/host/src/platform",
             "crates/explore/src/search/processes.rs",
             "crates/process",
             "crates/realtime",

@@ -59,14 +59,14 @@ fn the_commands_print_what_the_readme_shows() {
     check_commands(|command| !command.contains("etcd") && !command.contains("crashes"));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 #[ignore = "slow"]
 fn the_crash_example_prints_what_the_readme_shows() {
     check_commands(|command| command.contains("crashes"));
 }
 
-#[needs(etcd, namespaces, ptrace)]
+#[needs(etcd, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn the_etcd_example_prints_what_the_readme_shows() {

@@ -10,6 +10,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use splitbrain_protocols::node::log::frame;
 use tempfile::{TempDir, tempdir};
+use test_needs::needs;
 
 use crate::support::messages::assert_output;
 
@@ -227,6 +228,7 @@ fn a_folder_in_place_of_the_log() {
 }
 
 /// Tests may run as root, for whom permissions do not matter. Not even root can create a folder here.
+#[needs(linux)]
 #[test]
 fn where_no_folder_can_be() {
     let folder = Path::new("/proc/self/data");

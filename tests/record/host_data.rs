@@ -46,7 +46,7 @@ fn assert_nothing_of_the_host(directory: &Path, place: &Path) {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_node_sees_the_same_modes_under_any_umask() {
     for (umask, top) in [("077", 0o700), ("000", 0o777)] {
@@ -64,7 +64,7 @@ fn the_disks_of_built_in_servers_do_not_depend_on_the_umask() {
     assert_nothing_of_the_host(&place.path("out"), place.0.path());
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_steps_of_a_restarted_node_have_each_log_line_once() {
     let place = Place::new();

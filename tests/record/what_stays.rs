@@ -56,6 +56,7 @@ fn a_folder_that_cannot_be_made_is_the_environments_fault() {
     );
 }
 
+#[needs(linux)]
 #[test]
 fn a_folder_where_nothing_can_be_made_is_the_environments_fault() {
     assert_golden(
@@ -228,6 +229,7 @@ fn a_failing_node_leaves_a_chosen_folder_without_a_word() {
 }
 
 /// Standard output is full; the record is whole all the same, and names no path.
+#[needs(linux)]
 #[test]
 fn a_full_standard_output_leaves_the_record_of_its_run() {
     let temporary = tempfile::tempdir().expect("a folder");
@@ -257,6 +259,7 @@ fn a_temporary_folder_that_cannot_be_made_is_named() {
 }
 
 /// Root has no limit of processes, so another user runs a copy then.
+#[needs(linux)]
 #[test]
 fn a_limit_of_processes_is_the_environments_fault() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -298,6 +301,7 @@ fn an_interrupted_run_keeps_a_chosen_folder() {
 }
 
 /// The same run can be had again, so a long one leaves no more than its beginning and its end, and says how.
+#[needs(linux)]
 #[test]
 fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     let place = Place::new();
@@ -323,6 +327,7 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     assert!(end.len() > 1_000_000 && whole.contains(end.lines().next().expect("lines")));
 }
 
+#[needs(linux)]
 #[test]
 fn a_run_has_more_pipes_than_the_soft_limit_on_open_files() {
     let place = Place::new();

@@ -149,7 +149,7 @@ fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn hashes_of_a_server_without_a_blockchain_fail_the_run() {
     let output = Run::start(&[], "run \"python3 \"\nnodes 1\nsnapshot a parts=hashes\n").end();

@@ -10,6 +10,7 @@ use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::waiting::wait_until;
 use serde_json::Value;
+use test_needs::needs;
 
 /// Returns what `master compare` prints for a script.
 fn compared(arguments: &[&str], script: &str) -> String {
@@ -212,6 +213,7 @@ fn a_comparison_for_programs() {
 }
 
 /// The master handles signals from the time on at which it starts nodes.
+#[needs(linux)]
 #[test]
 fn an_interrupted_comparison_prints_no_table_and_leaves_nothing_behind() {
     let script = "cluster servers=3\nwait 900000s\n";

@@ -19,7 +19,7 @@ fn run(script: &str) -> String {
     output.replace(directory.to_str().unwrap(), "DIRECTORY")
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn an_adapter_lives_on_and_is_replaced_after_a_timeout_an_exit_or_a_restart() {
     let script = r#"cluster servers=2
@@ -38,7 +38,7 @@ call s2 {"type":"who"}
     assert_output!(run(&format!("{RUN}{script}")));
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_line_that_is_no_reply_stops_the_run() {
     let lines = ["connected", r#"{"body":{"type":"x"}}"#, r#"{"body":{"type":"x","in_reply_to":7}}"#];
@@ -49,7 +49,7 @@ fn a_line_that_is_no_reply_stops_the_run() {
 }
 
 /// With one adapter for both clients, the one that waits for s1 would hold up the requests to s2.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other() {
     let script = |place: &str| {
@@ -61,7 +61,7 @@ fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other
     assert_output!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
     let with_flag = |flag: &str| RUN.replace("{data}", &format!("{{data}} {flag}"));
@@ -73,7 +73,7 @@ fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
     assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
     let with_adapter = |command: &str| RUN.replace("python3 adapter.py", command);
@@ -87,6 +87,7 @@ fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
     assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }
 
+#[needs(linux)]
 #[test]
 fn wrong_uses_are_refused() {
     let scripts = [

@@ -93,7 +93,7 @@ fn every_fault_reaches_a_server_with_sockets() {
     assert_eq!(golden(&Run::start_in(folder.path(), &[], script).end()), "exit code: 0\nstdout:\nstderr:\n");
 }
 
-#[needs("redis-server", "redis-cli", namespaces)]
+#[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 fn every_fault_reaches_redis() {
     let run = "redis-server --protected-mode no --save '' --dir {data}";
@@ -103,7 +103,7 @@ fn every_fault_reaches_redis() {
 }
 
 /// etcd answers only if a majority of its members agrees, so s1 cannot answer alone.
-#[needs(etcd, etcdctl, namespaces)]
+#[needs(etcd, etcdctl, ptrace)]
 #[test]
 fn every_fault_reaches_etcd() {
     let script = PAGE.block("text", "etcdctl");
@@ -238,7 +238,7 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 }
 
 /// A replay would start the program outside of its network, where it could disturb this machine.
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_record_is_not_replayed() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -269,14 +269,14 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
     assert!(output.starts_with("exit code: 1\n") && output.contains(&message("not-linearizable", &["0"])), "{output}");
 }
 
-#[needs(etcd, etcdctl, namespaces)]
+#[needs(etcd, etcdctl, ptrace)]
 #[test]
 fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
     let output = Run::start(&[], PAGE.block("text", "etcdctl")).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
-#[needs(etcd, namespaces, ptrace)]
+#[needs(etcd, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
     let output = Run::start(&[], PAGE.block("text", "gateway=etcd")).end();
@@ -294,7 +294,7 @@ fn the_answers_of_a_store_that_copies_once_are_not() {
     assert!(said.contains(&message("not-linearizable", &["0"])), "{said}");
 }
 
-#[needs("redis-server", "redis-cli", namespaces)]
+#[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 fn a_command_finds_out_who_leads() {
     let script = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379
@@ -313,7 +313,7 @@ expect leader == s2 within 5s
     assert_output!(golden(&Run::start(&[], without).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn what_a_command_prints_is_compared_in_three_ways() {
     let print = r#"exec s1 "printf 'role:master\\r\\nreplicas:12\\r\\n'""#;
@@ -341,7 +341,7 @@ expect exec c1 "date" match Mon
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_server_begins_as_the_script_says() {
     let script = r#"run "sh -c 'echo in $(basename $PWD); echo $GREETING $X; sleep 0.2; echo Ready to go; exec sleep 60'" network=ip ready="Ready to go" folder={data} env="GREETING='hello from {name},' X=1"
@@ -351,7 +351,7 @@ log s2
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_script_says_how_long_servers_may_take_to_begin() {
     let script = r#"run "sh -c 'sleep 0.{id}; test -e {data}/slow && sleep 25; touch {data}/slow; echo up; exec sleep 60'" network=ip ready=up
@@ -366,7 +366,7 @@ joinServer 3 within 200ms
 }
 
 /// Messages of earlier incarnations do not make a server ready. After the finding, later commands do not wait for it.
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn servers_that_are_not_ready_again_are_findings() {
     let script = r#"run "sh -c 'echo begins; [ -e again ] || { touch again; echo Ready; }; exec sleep 60'" network=ip ready=Ready folder={data}
@@ -378,7 +378,7 @@ joinServer 3
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn restart_starts_what_the_server_ran_and_join_server_the_latest_run() {
     let script = r#"run "sh -c 'echo one; exec sleep 60'" network=ip ready=one
@@ -431,7 +431,7 @@ exec s1 {look}
 }
 
 /// The master checks the servers one after the other, and must not report the second one.
-#[needs(python3, namespaces)]
+#[needs(python3, ptrace)]
 #[test]
 fn only_the_server_that_does_not_listen_is_reported() {
     let script = r#"run "sh -c '[ {name} = s1 ] || exec python3 -m http.server 80; exec sleep 60'" port=80
@@ -442,7 +442,7 @@ cluster servers=2
 
 /// Faults do not affect connections to the outside. A connection that fails must be an error for the program, and not
 /// an empty answer.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
     let service = TcpListener::bind("127.0.0.1:0").expect("a free port");
@@ -480,6 +480,7 @@ log c1
     assert_output!(said);
 }
 
+#[needs(linux)]
 #[test]
 fn a_server_that_cannot_begin_so_is_explained() {
     let without_network = "run \"./server\" env=A=1\ncluster servers=1\n";
@@ -533,7 +534,7 @@ fn nobody_but_its_own_clients_can_ask_a_program_with_sockets() {
 }
 
 /// What a program finds out about sockets, compared with what the same program finds on this machine.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn sockets_behave_as_on_linux() {
     for program in ["tests/sockets/linux.py", "tests/sockets/datagrams.py"] {
@@ -546,7 +547,7 @@ fn sockets_behave_as_on_linux() {
 }
 
 /// A connection is opened at once, however much the program does meanwhile.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_busy_program_opens_connections_without_delay() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1 clients=1\n\

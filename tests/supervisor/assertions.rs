@@ -22,7 +22,7 @@ fn run(arguments: &[&str], server: &str, script: &str) -> String {
     golden(&Run::start_in(directory.path(), &[arguments, &["script.txt"]].concat(), "").end())
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_violation_fails_the_run_once_at_its_time() {
     let server = "sh report.sh sorted always true false false; sh report.sh sorted always true true true
@@ -38,7 +38,7 @@ exec c1 "sh -c 'echo junk >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl'"
     assert_output!(run(&[], server, script));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_last_line_before_an_exit_or_after_many_opens_is_not_lost() {
     let server = r#"for i in $(seq 200); do echo '{"event":1}' >> "$ANTITHESIS_SDK_LOCAL_OUTPUT"; done
@@ -48,7 +48,7 @@ sleep 1; sh report.sh last always true true false; exit 1"#;
     assert!(assertion.is_some() && assertion < exit, "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_search_lists_the_assertions_that_never_held() {
     let server = "sh report.sh holds always true true true; sh report.sh unused always true false false
@@ -61,7 +61,7 @@ sh report.sh deep reachability true false false; sh report.sh optional always fa
 }
 
 /// The server asserts that it has never been restarted.
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_search_shrinks_the_faults_that_violate_an_assertion() {
     let server = r#"mkdir "$1/started" || sh report.sh 'starts once' always true true false; sleep 1000"#;

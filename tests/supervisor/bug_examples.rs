@@ -44,28 +44,28 @@ fn the_page_links_every_script() {
     }
 }
 
-#[needs(etcd, curl, namespaces, ptrace)]
+#[needs(etcd, curl, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn etcd_grants_a_lock_to_an_expired_lease() {
     assert_fails("etcd-11456.txt", "c2 must have been refused");
 }
 
-#[needs(etcd, namespaces, ptrace)]
+#[needs(etcd, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn etcd_syncs_before_a_single_member_acknowledges() {
     assert_passes(&script("etcd-14370.txt"));
 }
 
-#[needs(etcd, "/usr/bin/python3", namespaces, ptrace)]
+#[needs(etcd, "/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_stuck_etcd_leader_revokes_a_live_lease() {
     assert_fails("etcd-15247.txt", "a lease was revoked");
 }
 
-#[needs(etcd, namespaces, ptrace)]
+#[needs(etcd, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn etcd_does_not_start_after_a_torn_first_write() {
@@ -73,7 +73,7 @@ fn etcd_does_not_start_after_a_torn_first_write() {
     assert_passes(&script("etcd-16596.txt").replace("9 torn", "9"));
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn leveldb_needs_ordered_names() {
@@ -81,7 +81,7 @@ fn leveldb_needs_ordered_names() {
     assert_passes(&script("leveldb-195.txt").replace("disk=posix", "disk=journal"));
 }
 
-#[needs("/usr/sbin/nats-server", namespaces, ptrace)]
+#[needs("/usr/sbin/nats-server", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn jetstream_loses_acknowledged_messages() {
@@ -89,7 +89,7 @@ fn jetstream_loses_acknowledged_messages() {
     assert_passes(&script("nats-7564.txt").replace("crash all", "kill all"));
 }
 
-#[needs(pg_ctlcluster, namespaces, ptrace)]
+#[needs(pg_ctlcluster, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn postgres_loses_rows_if_it_retries_a_failed_sync() {
@@ -97,7 +97,7 @@ fn postgres_loses_rows_if_it_retries_a_failed_sync() {
     assert_passes(&script("postgres-fsync-retry.txt").replace("retry=on", "retry=off"));
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
@@ -105,14 +105,14 @@ fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
     assert_fails("pysyncobj-201.txt", &message("lost-writes", &[]));
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn python_timeouts_ignore_the_date() {
     assert_passes(&script("cpython-85876.txt"));
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_held_sqlite_checkpoint_corrupts_the_database() {
@@ -120,7 +120,7 @@ fn a_held_sqlite_checkpoint_corrupts_the_database() {
     assert_passes(&script("sqlite-wal-reset.txt").replace("for 15ms", "for 1us"));
 }
 
-#[needs("redis-server", "redis-cli", namespaces, ptrace)]
+#[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_redis_lock_expires_when_the_clock_jumps() {
@@ -128,21 +128,21 @@ fn a_redis_lock_expires_when_the_clock_jumps() {
     assert_passes(&script("redis-416.txt").replace("clock s1 jump +60s", ""));
 }
 
-#[needs("redis-server", "redis-cli", namespaces, ptrace)]
+#[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn redis_syncs_the_name_of_its_snapshot() {
     assert_passes(&script("redis-10737.txt"));
 }
 
-#[needs("redis-server", namespaces, ptrace)]
+#[needs("redis-server", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn debians_redis_syncs_before_its_io_threads_reply() {
     assert_passes(&script("redis-io-threads.txt"));
 }
 
-#[needs("redis-server", "/usr/bin/python3", namespaces, ptrace)]
+#[needs("redis-server", "/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn debians_redis_py_neither_mixes_up_replies_nor_repeats_commands() {

@@ -77,7 +77,7 @@ fn the_date_does_not_go_back_before_the_boot_in_1970() {
     assert_eq!(transcript.matches("! `clock`").count(), 1, "{transcript}");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn servers_and_clients_with_a_network_each_have_a_date() {
     let script = r#"
@@ -101,7 +101,7 @@ steps:
 }
 
 /// The certificate is valid for 100 years from the day of the test.
-#[needs(openssl, "/usr/bin/python3", namespaces, ptrace)]
+#[needs(openssl, "/usr/bin/python3", ptrace)]
 #[test]
 fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
     let request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem -out cert.pem \
@@ -122,7 +122,7 @@ fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
     assert!(expected.starts_with("exit code: 1\n") && !expected.contains("2000-01-01"), "{expected}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_server_that_dies_of_a_certificate_gets_the_hint() {
     let program = "sh -c 'echo x509: certificate has expired or is not yet valid >&2; exit 1'";

@@ -42,28 +42,28 @@ fn assert_repeats(name: &str) {
     }
 }
 
-#[needs(serf, namespaces, ptrace)]
+#[needs(serf, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn serf_repeats() {
     assert_repeats("serf");
 }
 
-#[needs("dqlite-demo", curl, namespaces, ptrace)]
+#[needs("dqlite-demo", curl, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn dqlite_repeats() {
     assert_repeats("dqlite");
 }
 
-#[needs("redis-server", "redis-sentinel", "redis-cli", namespaces, ptrace)]
+#[needs("redis-server", "redis-sentinel", "redis-cli", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn redis_sentinel_repeats() {
     assert_repeats("redis-sentinel");
 }
 
-#[needs("/usr/sbin/slapd", ldapadd, namespaces, ptrace)]
+#[needs("/usr/sbin/slapd", ldapadd, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn openldap_repeats() {

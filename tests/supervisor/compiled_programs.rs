@@ -70,7 +70,7 @@ fn a_program_finds_what_it_finds_on_linux() {
 }
 
 /// The errno of each emulated syscall with each kind of bad pointer, compared with a native run.
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_bad_pointer_fails_as_on_linux() {
     let folder = tempfile::tempdir().unwrap();
@@ -85,7 +85,7 @@ fn a_bad_pointer_fails_as_on_linux() {
 }
 
 /// After `pthread_exit` in `main`, the other threads go on, and can join the main thread.
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn threads_outlive_the_main_thread() {
     let folder = tempfile::tempdir().unwrap();
@@ -183,7 +183,7 @@ fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
 }
 
 /// Signals, child processes, the order of sets, dates and databases.
-#[needs(python3, ptrace)]
+#[needs(python3, ptrace, fixed_addresses)]
 #[test]
 fn a_program_in_python_finds_what_it_finds_elsewhere() {
     let look = || run("python3 tests/maelstrom/interpreter.py", "nodes 1\ncall n0 {\"type\":\"look\"}\n");

@@ -32,7 +32,7 @@ fn stdout(script: &str) -> String {
     printed.unwrap_or_else(|| panic!("{output}")).to_owned()
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn output_is_in_the_transcript_with_its_node_and_time() {
     let script = r#"
@@ -50,7 +50,7 @@ end
     assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn yaml_types_the_same_lines() {
     let lines = format!("{SHELLS}s1: echo \"a\": 'b'\ns1,c1: echo x\n! s2: exit 1\ntype s1 \"echo a # b\"\n");
@@ -64,7 +64,7 @@ fn yaml_types_the_same_lines() {
     assert_eq!(of_yaml.split("stderr:").next(), transcript.split("stderr:").next());
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_check_sees_the_response_to_the_last_line_and_no_output_that_an_earlier_check_has_seen() {
     let script = r#"
@@ -91,7 +91,7 @@ snapshot same of=s1,s2,c1
     assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn an_exit_fails_the_run_unless_it_is_expected() {
     let script = "
@@ -120,7 +120,7 @@ s2: exit 0
     assert_output!(run(&["-v"], &format!("{SHELLS}{script}")));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_line_that_cannot_be_read_is_reported() {
     let script = "s1: sleep 15\ns1: echo queued\nwait 6s\npause s2\ns2: echo paused\nresume s2\n";
@@ -138,7 +138,7 @@ fn a_line_that_cannot_be_read_is_reported() {
     assert_output!(outputs.join("---\n"));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn without_a_terminal_built_in_commands_stay_and_output_is_only_logged() {
     let script = "run \"sh shell.sh\" network=ip\ncluster servers=1\ns1: test -t 1 || echo no terminal\n\
@@ -146,14 +146,14 @@ fn without_a_terminal_built_in_commands_stay_and_output_is_only_logged() {
     assert_eq!(stdout(script), "s1: output of 1 line\n  no terminal\n");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn each_read_returns_one_line_and_commands_get_no_input() {
     let script = "par\ns1: dd bs=100 count=1 2>/dev/null | wc -l\ns1: a\ns1: echo b\nend\nexec s1 \"wc -c\"\n";
     assert_eq!(stdout(&format!("{SHELLS}{script}")), "s1: 1\ns1: b\n0\n");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_terminal_has_a_name_a_size_and_settings() {
     let script = "s1: tty; stty size; stty rows 50 -icanon; stty size; stty -a | grep -o -- -icanon; echo $TERM\n\
@@ -173,7 +173,7 @@ fn too_much_output_passes_no_check_by_accident() {
     assert!(output.starts_with("exit code: 5"), "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn each_node_has_its_own_copy_of_the_project() {
     let directory = directory();
@@ -236,7 +236,7 @@ fn greets(command: &str, files: &[(&str, &str)]) {
     assert!(output.starts_with("exit code: 0") && output.contains("s1: name?\n"), "{output}");
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn python_reads_lines() {
     let program = "print('start')\nwhile True: print('hello', input('name? '))\n";

@@ -39,7 +39,7 @@ fn assert_passes_until_changed(name: &str, (old, new): (&str, &str), symptom: &s
     assert!(changed.status.code() == Some(1) && text.contains(symptom), "{text}");
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn sqlite_and_renamed_files_need_their_syncs() {
@@ -49,28 +49,28 @@ fn sqlite_and_renamed_files_need_their_syncs() {
 }
 
 // `needs` cannot declare python3-lmdb, which has no executable.
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn lmdb_needs_its_syncs() {
     assert_passes_until_changed("lmdb.txt", ("lmdb sync", "lmdb nosync"), "k0 is lost");
 }
 
-#[needs("redis-server", "redis-cli", namespaces, ptrace)]
+#[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn redis_needs_a_sync_for_each_write() {
     assert_passes_until_changed("redis.txt", ("always", "everysec"), "on s1 exited with code 1");
 }
 
-#[needs(etcd, namespaces, ptrace)]
+#[needs(etcd, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn etcd_needs_its_syncs() {
     assert_passes_until_changed("etcd.txt", ("--name", "--unsafe-no-fsync --name"), &message("lost-writes", &[]));
 }
 
-#[needs(pg_ctlcluster, namespaces, ptrace)]
+#[needs(pg_ctlcluster, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn postgres_needs_synchronous_commits() {
@@ -90,7 +90,7 @@ fn assert_prints(directory: &Path, block: &str, code: i32) {
     }
 }
 
-#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[needs("/usr/bin/python3", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn the_tutorial_finds_two_bugs_and_fixes_them() {

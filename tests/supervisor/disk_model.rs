@@ -35,7 +35,7 @@ fn assert_outcome(directory: &Path, script: &str, expected: Outcome) {
     assert_eq!(outcome, Some(expected), "{script}{}", golden(&output));
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_sync_saves_only_what_it_covers() {
     let directory = directory_with(&["cc"], "disk_model.c");
@@ -47,7 +47,7 @@ fn a_sync_saves_only_what_it_covers() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_file_is_created_where_its_links_lead() {
     let script = [
@@ -63,7 +63,7 @@ fn a_file_is_created_where_its_links_lead() {
     assert_eq!(output_of(tempfile::tempdir().unwrap().path(), &script.concat()).trim(), "./kept");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_full_disk_accepts_writes_only_into_allocated_pages() {
     let script = [
@@ -82,7 +82,7 @@ fn a_full_disk_accepts_writes_only_into_allocated_pages() {
     assert_eq!(output_of(directory.path(), &script.concat()), "filled\ngrown\nmapped\nreserved\nzeros\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_change_that_cannot_be_undone_leaves_checks_undecided_until_it_is_synced() {
     let directory = directory_with(&["cc"], "disk_model.c");
@@ -104,7 +104,7 @@ fn assert_server(first: &str, faults: &str, again: &str, expected: Outcome) {
     assert_outcome(directory.path(), &format!("# {start}\n{run}\n{faults}expect exec s1 \"echo 1\" == 1\n"), expected);
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn every_kind_of_crash_notices_data_outside_the_disk() {
     for crash in ["crash s1", "disk s1 torn\ncrash s1", "crash s1 at call 3", "kill s1\nrestart s1\ncrash s1"] {
@@ -138,7 +138,7 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
     assert_server("echo 1 > server.log", CRASH, "true", Clean);
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
     for (file, crash, expected) in [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)] {
@@ -148,7 +148,7 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
     let links = shell("mkdir /tmp/linked; ln -s /tmp/linked wal; ln -s /tmp/linked/f file; echo 1 > db; sync");
@@ -165,7 +165,7 @@ fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_commands_of_a_workload_belong_to_the_store() {
     let script = r#"run "sleep infinity" network=ip read="cat /tmp/{key}" write="sh -c 'echo {value} | tee {data}/last > /tmp/{key}'"

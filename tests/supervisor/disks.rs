@@ -45,7 +45,7 @@ fn before_and_after_crash(function: &str) -> (String, String) {
     (before.to_owned(), after.to_owned())
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_jump_moves_only_the_date_of_a_node_that_crashed_in_its_first_step() {
     let script = "run \"sh -c 'echo x >> {data}/file; sleep 100'\" network=ip\ncluster servers=1\ncrash s1 at call 1\n\
@@ -56,7 +56,7 @@ fn a_jump_moves_only_the_date_of_a_node_that_crashed_in_its_first_step() {
     assert_eq!(with_jump, without_jump);
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn every_way_to_write_is_undone() {
     let (before, after) = before_and_after_crash("write_all");
@@ -124,7 +124,7 @@ fn the_seed_chooses_the_sectors_of_a_torn_crash() {
     assert!(results.contains(&sectors(1)));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
     let (first, second) = (shell("echo 1 > a; sync; echo 2 >> a"), shell("echo 3 >> a; mv a b"));
@@ -133,7 +133,7 @@ fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
     assert_output!(transcript(&script));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn lie_failed_sync_flip_and_wipe() {
     let script = [
@@ -152,7 +152,7 @@ fn lie_failed_sync_flip_and_wipe() {
     assert_output!(transcript(&script.concat()));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn only_the_posix_model_needs_a_sync_of_the_directory() {
     for (model, expected) in [("journal", "./a:1\n./b:2\n"), ("posix", "./a:1\n")] {
@@ -164,7 +164,7 @@ fn only_the_posix_model_needs_a_sync_of_the_directory() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_crash_at_a_call_can_come_in_the_first_start_and_excuses_failures_until_its_line() {
     let start = "run \"sh -c 'cd {data}; echo $$ >> a; sync a; echo up; exec sleep 1000'\" network=ip ready=\"up\"\ncluster servers=1\n";
@@ -176,7 +176,7 @@ fn a_crash_at_a_call_can_come_in_the_first_start_and_excuses_failures_until_its_
     assert_output!(transcript(&script));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_server_may_exit_after_a_failed_call() {
     let start = "run \"sh -c 'sleep 1; echo > {data}/a'\" network=ip\ncluster servers=1\n";
@@ -241,7 +241,7 @@ fn a_program_for_maelstrom_loses_power_and_is_replayed() {
     assert!(replayed.starts_with("exit code: 0"), "{replayed}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn what_cannot_work_is_refused() {
     let supervised = "crash s1 after 1 output\ncrash s1 when sends tcp to *\ndisk s1 flip 0\n";

@@ -32,7 +32,7 @@ fn output_after(launch: &str, directory: &Path, script: &str) -> String {
     stdout_of(&Run::begin(&mut master_after(launch, directory), script).end())
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_project_has_the_same_path_in_every_directory() {
     let directories = [tempdir().unwrap(), tempdir().unwrap()];
@@ -77,7 +77,7 @@ fn supplementary_groups_are_hidden() {
     assert_eq!(output, "1000\nGroups:\nready\n1000\nGroups:\n");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn each_node_has_a_home_that_survives_kill() {
     let script = r#"steps:
@@ -95,7 +95,7 @@ fn each_node_has_a_home_that_survives_kill() {
 }
 
 /// Go's `glog` lists `/tmp`. With the host's entries, records would change whenever another program used it.
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn private_directories_list_only_what_the_node_has_put_there() {
     let [project, temporary, memory] = ["/tmp", "/tmp", "/dev/shm"].map(|parent| tempdir_in(parent).unwrap());
@@ -118,6 +118,7 @@ exec s1 "sh -c 'cat {temporary}/* {memory}/*'"
     assert_eq!(output_of(project.path(), &script), listings + "of the host\nof the host\n");
 }
 
+#[needs(linux)]
 #[test]
 fn the_options_are_refused_where_they_cannot_work() {
     let cases = [

@@ -22,13 +22,15 @@ fn last_allowed_cpu() -> String {
     list.trim().rsplit([',', '-']).next().unwrap().to_owned()
 }
 
-#[needs(cc, namespaces, ptrace, taskset)]
+#[needs(cc, ptrace, taskset)]
 #[test]
 fn the_machine_does_not_depend_on_how_master_starts() {
     let directory = with_program();
     let script = format!("{IDLE_SERVERS}exec s1 \"./program facts {{data}}\"\n");
     let facts = output_of(directory.path(), &script);
-    assert_output!(facts);
+    // Without `user=`, sockets belong to whoever runs the test.
+    let owner = format!("00000000 {:5} ", rustix::process::geteuid().as_raw());
+    assert_output!(facts.replace(&owner, "00000000     0 "));
     let cpu = last_allowed_cpu();
     let wrappers = format!("env --block-signal=WINCH nice taskset -c {cpu}");
     let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec {wrappers}");
@@ -36,7 +38,7 @@ fn the_machine_does_not_depend_on_how_master_starts() {
     assert_eq!(stdout_of(&output), facts);
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn file_times_are_virtual_across_nodes_and_restarts() {
     let commands = r#"
@@ -56,7 +58,7 @@ exec s1 "./program age shared"
     assert_eq!(ages, "age: 0 s\nage: 100 s\nage: 100 s\nage: 20 s\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace, fixed_addresses)]
 #[test]
 fn files_locks_sockets_and_proc_behave_as_on_linux() {
     let directory = directory_with(&["cc"], "like_linux.c");
@@ -72,7 +74,7 @@ fn write_dated(path: &Path, seconds: u64) {
     File::open(path).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(1_750_000_000 + seconds)).unwrap();
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn files_of_the_host_keep_their_order_and_are_older_than_outputs() {
     let directory = tempfile::tempdir().unwrap();
@@ -84,7 +86,7 @@ fn files_of_the_host_keep_their_order_and_are_older_than_outputs() {
     assert_eq!(output, "new\nlater\nedited\nbuilt\nsource\n946683800\n946683800\n1750000000\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_jump_of_the_date_cancels_a_timerfd() {
     let script = r#"run "./program timerfd {data}/outcome" network=ip
@@ -97,7 +99,7 @@ exec s1 "cat {data}/outcome"
     assert_eq!(output_of(with_program().path(), script), "ECANCELED\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn an_unknown_syscall_fails_and_warns_once() {
     let directory = with_program();
@@ -108,7 +110,7 @@ fn an_unknown_syscall_fails_and_warns_once() {
     assert_eq!(log, "warning: splitbrain does not know syscall 999, which fails with ENOSYS\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap();
@@ -118,7 +120,7 @@ fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {
 }
 
 /// Compiling a module leaves other addresses than loading it from `__pycache__`, and addresses order a set of objects.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace, fixed_addresses)]
 #[test]
 fn the_first_run_of_a_python_module_equals_the_second() {
     let directory = tempfile::tempdir().unwrap();

@@ -63,7 +63,7 @@ fn assertion(condition: &str) -> String {
     format!("{{\"antithesis_assert\":{{{fields},\"condition\":{condition}}}}}\n")
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn an_assertion_is_true_as_in_python_or_else_undecided() {
     let deep = format!("false,\"details\":{}{}", "[".repeat(200), "]".repeat(200));
@@ -87,7 +87,7 @@ fn an_assertion_is_true_as_in_python_or_else_undecided() {
     assert!(project.check(&[], &script, 0).contains("wrote nothing"));
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn stdio_flushes_each_assertion() {
     let project = Project::new();
@@ -104,7 +104,7 @@ int main(void) {
     project.check_buffered_writer("./p");
 }
 
-#[needs(namespaces, ptrace, perl)]
+#[needs(ptrace, perl)]
 #[test]
 fn a_runtime_that_calls_isatty_flushes_each_assertion() {
     let project = Project::new();
@@ -112,7 +112,7 @@ fn a_runtime_that_calls_isatty_flushes_each_assertion() {
     project.check_buffered_writer("perl p.pl");
 }
 
-#[needs(namespaces)]
+#[needs(namespaces, tun)]
 #[test]
 fn assertions_in_real_time_cause_a_warning() {
     let project = Project::new();
@@ -121,7 +121,7 @@ fn assertions_in_real_time_cause_a_warning() {
     assert!(output.contains("were not checked"), "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn the_banner_of_the_sdk_is_no_response() {
     let project = Project::new();
@@ -147,7 +147,7 @@ fn the_banner_of_the_sdk_is_no_response() {
     );
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_snapshot_needs_state_or_output() {
     let project = Project::new();
@@ -162,7 +162,7 @@ fn a_snapshot_needs_state_or_output() {
     );
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn equal_outputs_are_whole_responses() {
     Project::new().check_all(
@@ -183,7 +183,7 @@ fn equal_outputs_are_whole_responses() {
     );
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn doubtful_passes_on_consoles_are_warnings() {
     for lines in
@@ -222,7 +222,7 @@ fn a_get_does_not_pass_because_of_quotes() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
     Project::new().check_all(
@@ -243,7 +243,7 @@ fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
     );
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn long_output_is_undecided_only_if_the_rest_matters() {
     let project = Project::new();
@@ -265,7 +265,7 @@ fn long_output_is_undecided_only_if_the_rest_matters() {
     );
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn writes_alone_prove_no_consistency() {
     let project = Project::new();
@@ -298,7 +298,7 @@ fn check_shutdowns(time: &str) {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_crash_during_a_shutdown_fails_the_run() {
     check_shutdowns("auto");
@@ -311,7 +311,7 @@ fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {
     check_shutdowns("wall");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn random_stalls_do_not_vouch_for_processes_that_they_cannot_hold() {
     Project::new().check_all(

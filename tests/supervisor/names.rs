@@ -29,7 +29,7 @@ exec c1 "getent ahostsv4 s3"
 }
 
 /// Relays stand for the hosts outside, so only the name is looked at.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 fn a_name_server_knows_the_hosts_outside() {
     let script = "run \"sleep 600\" network=ip outside=\"example.org:443\"
@@ -40,7 +40,7 @@ exec s1 \"python3 tests/sockets/names.py A:example.org AAAA:example.org A:exampl
 }
 
 /// The server has accepted the connection, answered and closed it before the client knows that it is open.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, namespaces, ptrace, tun)]
 #[test]
 fn an_answer_arrives_from_a_server_that_closes_at_once() {
     let script = r#"run "python3 -c 'import socket; server = socket.create_server((\"\", 80)); [server.accept()[0].sendall(b\"early\") for _ in range(9)]'" port=80
@@ -68,7 +68,7 @@ fn nodes_reach_each_other_over_both_versions_of_ip() {
 }
 
 /// IPv4 comes first, because more servers listen there.
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, namespaces, ptrace, tun)]
 #[test]
 fn names_stand_for_both_addresses_if_the_script_says_so() {
     let look = r#"exec c1 "python3 -c 'import socket; print([found[4][0] for found in socket.getaddrinfo(\"s1\", 80, type=1)])'""#;
@@ -79,7 +79,7 @@ fn names_stand_for_both_addresses_if_the_script_says_so() {
 }
 
 /// Servers of two programs find each other by names of the user's choice.
-#[needs(getent, namespaces, ptrace)]
+#[needs(getent, ptrace)]
 #[test]
 fn servers_have_names_of_the_users_choice() {
     let script = "run \"sleep 60\" network=ip names=\"db main.db\"\njoinServer 1\njoinServer 2\n\
@@ -90,7 +90,7 @@ fn servers_have_names_of_the_users_choice() {
     assert_output!(said.join("\n"));
 }
 
-#[needs(getent, namespaces, ptrace)]
+#[needs(getent, ptrace)]
 #[test]
 fn names_take_placeholders() {
     let script = "run \"sleep 60\" network=ip names=\"db{id} node-{id-1}\"\ncluster servers=2 clients=1\n\

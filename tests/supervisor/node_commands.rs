@@ -7,7 +7,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn only_standard_output_counts_for_an_expectation() {
     let script = r#"run "sleep 60" network=ip
@@ -20,7 +20,7 @@ expect exec c1 "sh -c 'echo PONG; echo careful >&2; exit 3'" == PONG
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_command_runs_at_several_nodes_and_knows_each() {
     let script = r#"run "sleep 60" network=ip folder={data}
@@ -47,7 +47,7 @@ expect exec s1 "ping {adress}" contains ok
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn commands_run_while_the_script_goes_on() {
     let script = r#"run "sleep 60" network=ip
@@ -72,7 +72,7 @@ await at_server
     assert_output!(golden(&Run::start(&[], script).end()));
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn the_logs_of_several_nodes_name_each() {
     let script = r#"run "sh -c 'echo {name} begins; echo {name} is ready; exec sleep 60'" network=ip ready="is ready"
@@ -104,7 +104,7 @@ log c1
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn supervisor_events_reach_no_trace_and_cannot_come_from_the_output_of_a_program() {
     let folder = tempfile::tempdir().expect("a directory");

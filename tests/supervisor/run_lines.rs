@@ -30,3 +30,14 @@ fn an_option_is_neither_lost_nor_gained() {
         }
     }
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_script_without_an_interpreter_line_runs_in_the_shell() {
+    let commands = r#"
+exec s1 "sh -c 'echo echo ran \\$1 >{data}/script; chmod +x {data}/script'"
+exec s1 "{data}/script once"
+"#;
+    let script = format!("{}{commands}", super::setup::IDLE_SERVERS);
+    assert_eq!(super::setup::output_of(tempfile::tempdir().unwrap().path(), &script), "ran once\n");
+}

@@ -13,7 +13,7 @@ fn programs() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor"))
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
     let native =
@@ -22,7 +22,7 @@ fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
     assert_eq!(output_of(programs(), &format!("{IDLE_SERVERS}exec s1 \"python3 sockets.py\" within 90s\n")), native);
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn timers_find_a_dead_peer() {
     let cases = ["keepalive", "user-timeout", "retransmission", "connect", "connect-timeout"];
@@ -35,7 +35,7 @@ fn timers_find_a_dead_peer() {
     assert_output!(output_of(programs(), &script));
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
     let script = "run \"python3 peers.py listen groups\" network=ip ready=up
@@ -50,7 +50,7 @@ fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
     assert_output!(output_of(programs(), script));
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_packet_for_a_node_that_has_not_started_is_lost() {
     let server =

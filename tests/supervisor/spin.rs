@@ -57,7 +57,7 @@ fn whole_seconds(printed: &str) -> Vec<&str> {
     printed.lines().map(|line| line.split_once('.').map_or(line, |(start, _)| start)).collect()
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_loop_ends_at_the_time_at_which_another_thread_sets_its_flag() {
     let (_directory, program) = build_c();

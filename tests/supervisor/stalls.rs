@@ -50,7 +50,7 @@ fn transcript_of_finding(directory: &TempDir) -> String {
     transcript
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
     let directory = bank();
@@ -62,7 +62,7 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
     assert!(shown.contains("written: run.html") && !shown.contains("warning"), "{shown}");
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_stall_that_misses_or_meets_other_code_is_undecided() {
     let directory = bank();
@@ -82,14 +82,14 @@ fn a_stall_that_misses_or_meets_other_code_is_undecided() {
     }
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_search_finds_nothing_in_the_fixed_program() {
     let output = search(&bank(), &BANK.replace("./bank", "./bank fixed"), "1..40");
     assert!(output.starts_with("exit code: 0") && output.contains("schedules: 40, found: 0"), "{output}");
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn stalls_need_no_fault_period_but_other_faults_do() {
     let (directory, script) = (bank(), BANK.replace("./bank", "./bank fixed").replace("nemesis for 1ms\n", ""));
@@ -101,7 +101,7 @@ fn stalls_need_no_fault_period_but_other_faults_do() {
     assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_stripped_program_has_places_too() {
     let transcript = transcript_of_finding(&built("cc -s -pthread -o bank \"$0\"", "examples/races/bank.c"));
@@ -142,7 +142,7 @@ fn node_runs_with_random_stalls() {
     }
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_script_holds_threads_at_a_function_and_at_a_syscall() {
     let script = r#"run "sleep 1000" network=ip threads=scripted
@@ -156,7 +156,7 @@ exec s1 "sh -c 'exec ./bank'"
     assert_output!(run(&bank(), &["-v"], script));
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn random_stalls_repeat_and_leave_a_correct_program_correct() {
     let directory = built("cc -O1 -pthread -o neighbours \"$0\" -ldl", "tests/supervisor/stalls/neighbours.c");
@@ -172,7 +172,7 @@ fn random_stalls_repeat_and_leave_a_correct_program_correct() {
     assert!(transcripts.iter().any(|transcript| transcript.contains(" in add, before pthread_mutex_")));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant() {
     let directory = tempfile::tempdir().unwrap();
@@ -196,7 +196,7 @@ fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant()
     assert!(later > 0);
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_signal_without_a_handler_leaves_a_held_thread_intact() {
     let directory = built("cc -O1 -pthread -o neighbours \"$0\" -ldl", "tests/supervisor/stalls/neighbours.c");
@@ -233,6 +233,7 @@ workload echo rate=20 time=1s
     assert!(replay.starts_with("exit code: 0"), "{replay}");
 }
 
+#[needs(linux)]
 #[test]
 fn stalls_that_could_have_no_effect_are_refused() {
     let (directory, start) = (tempfile::tempdir().unwrap(), "run \"true\" network=ip threads=scripted\n");
@@ -255,7 +256,7 @@ fn stalls_that_could_have_no_effect_are_refused() {
     assert_output!(outputs.join("\n"));
 }
 
-#[needs(namespaces, ptrace, python3)]
+#[needs(ptrace, python3)]
 #[test]
 fn a_program_that_accepts_lockstep_is_refused() {
     let directory = built("cp \"$0\" .", "examples/register.py");
@@ -266,7 +267,7 @@ fn a_program_that_accepts_lockstep_is_refused() {
     assert!(output.starts_with("exit code: 2") && output.contains("s0 cannot have stalls"), "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_console_waits_for_a_held_thread() {
     let script = "run \"cat\" network=ip console=terminal threads=scripted\n\
@@ -275,7 +276,7 @@ fn a_console_waits_for_a_held_thread() {
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("held for 124 ms"), "{transcript}");
 }
 
-#[needs(namespaces, ptrace, cc)]
+#[needs(ptrace, cc)]
 #[test]
 fn a_library_that_is_loaded_again_has_its_breakpoints_again() {
     let build = "cc -shared -fPIC -DLIBRARY -o plugin.so \"$0\" && cc -pthread -o reload \"$0\" -ldl";

@@ -144,7 +144,7 @@ fn resets_and_segments_are_in_the_transcript_the_statistics_and_the_diagram() {
     }
 }
 
-#[needs(namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_reset_that_cannot_work_is_refused() {
     let start = "run \"sleep 1000\" network=ip\ncluster servers=2\n";

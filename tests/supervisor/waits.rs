@@ -7,7 +7,7 @@ use test_needs::needs;
 use super::setup::{IDLE_SERVERS, directory_with, master_after, output_of, stdout_of};
 use crate::support::binary::Run;
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn blocking_syscalls_end_as_on_linux() {
     let directory = directory_with(&["cc"], "waits.c");
@@ -21,7 +21,7 @@ fn blocking_syscalls_end_as_on_linux() {
 }
 
 /// Counts context switches, because times depend on the load of the host.
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn idle_tasks_do_not_run_when_another_thread_does() {
     const SLEEPS: u64 = 500;

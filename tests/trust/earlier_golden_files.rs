@@ -179,7 +179,7 @@ fn the_snapshots_option_says_what_it_did_not_compare() {
     insta::assert_snapshot!(results.concat());
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"test -d {data}\"\n";

@@ -280,6 +280,7 @@ fn a_long_script_runs_in_little_memory_or_is_refused() {
     assert!(printed.starts_with("exit code: 4\n") && printed.contains("does not fit into"), "{printed}");
 }
 
+#[needs(linux)]
 #[test]
 fn a_failed_allocation_has_an_exit_code() {
     // The limit for data does not count the program's code, and is less than the 64 MiB that are read of a script.
@@ -288,6 +289,7 @@ fn a_failed_allocation_has_an_exit_code() {
     assert!(printed.starts_with("exit code: 4\n") && printed.contains("memory allocation of"), "{printed}");
 }
 
+#[needs(linux)]
 #[test]
 fn without_a_memory_limit_an_abort_stays_an_abort() {
     let arguments = ["--core=0", env!("CARGO_BIN_EXE_master"), "--in-process"];

@@ -12,7 +12,7 @@ use test_needs::needs;
 use crate::golden::folder::Folder;
 use crate::support::files::files_below;
 
-#[needs(cc, ptrace, namespaces)]
+#[needs(cc, ptrace)]
 #[test]
 fn they_match() {
     let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/supervised"));

@@ -2,9 +2,9 @@
 //! --parent PROCESS …`.
 
 use std::ffi::OsStr;
-use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use std::{env, io};
 
 use splitbrain_host::platform::platform;
 
@@ -34,7 +34,7 @@ pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {
 /// ends. `parent` is 0 for the first process of a PID namespace, which sees its parent by that pid.
 pub fn own_command(parent: u32) -> Command {
     let mut command = node_command(platform().own_program(), parent);
-    command.arg0(std::env::args_os().next().unwrap_or_default());
+    command.arg0(env::args_os().next().unwrap_or_default());
     command
 }
 
@@ -46,4 +46,21 @@ pub fn program_command(words: &[String]) -> io::Result<Command> {
     let mut command = Command::new(words.first().ok_or_else(|| io::Error::other("no program to run"))?);
     command.args(&words[1..]);
     Ok(command)
+}
+
+/// Replaces this process by a program, whose environment `prepare` sets. Returns only on failure.
+pub fn exec_program(words: &[String], prepare: impl Fn(&mut Command) -> &mut Command) -> io::Error {
+    let error = match program_command(words) {
+        Ok(mut command) => prepare(&mut command).exec(),
+        Err(error) => return error,
+    };
+    if error.raw_os_error() != Some(nix::libc::ENOEXEC) {
+        return error;
+    }
+    // glibc gives a script without `#!` to the shell, and musl does not.
+    let search_path = if words[0].contains('/') { None } else { env::var_os("PATH") }.unwrap_or_default();
+    match env::split_paths(&search_path).map(|directory| directory.join(&words[0])).find(|file| file.is_file()) {
+        Some(script) => prepare(Command::new("/bin/sh").arg(script).args(&words[1..])).exec(),
+        None => error,
+    }
 }

@@ -12,7 +12,7 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::process::ExitStatusExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{ExitCode, ExitStatus, exit};
 
@@ -98,7 +98,7 @@ pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<
     let start = || {
         let (mut command, null) = (program_command(words)?, open_null()?);
         config.mark.apply_to(&mut command);
-        let program = command.spawn().unwrap_or_else(|error| {
+        let program = command.process_group(0).spawn().unwrap_or_else(|error| {
             // The master knows this line by its beginning.
             eprintln!("{}", not_started(&words[0], &error));
             exit(1)

@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskModel, DiskOperation};
+use splitbrain_host::platform::platform;
 
 use crate::log::SyncTarget;
 use crate::tree::HostInode;
@@ -96,9 +97,9 @@ struct Survival {
 
 /// Before a crash.
 impl OutsideFiles {
-    /// Follows a file that was opened for writing. `path` is the one for messages.
-    pub fn note_opened(&mut self, file: &Metadata, path: &Path, is_synchronous: bool) {
-        let (inode, created) = (HostInode::of(file), file.created().ok());
+    /// Follows a file that was opened for writing. `access` leads to it, and `path` is for messages.
+    pub fn note_opened(&mut self, file: &Metadata, access: &Path, path: &Path, is_synchronous: bool) {
+        let (inode, created) = (HostInode::of(file), platform().birth_time(access, file));
         if let Some(known) = self.files.get_mut(&inode).filter(|known| known.created == created) {
             known.is_synchronous = is_synchronous;
             return;
@@ -244,7 +245,7 @@ impl OutsideFiles {
             (Actor::Script, Actor::Script) if self.has_listened => OutsideUse::PossibleData,
             (_, Actor::Script) => data,
         };
-        let is_same = fs::metadata(access).is_ok_and(|now| now.created().ok() == file.created);
+        let is_same = fs::metadata(access).is_ok_and(|now| platform().birth_time(access, &now) == file.created);
         (is_same && !is_lock(&file.path) && !self.holds_pid(access)).then(|| (usage, file.path.clone()))
     }
 

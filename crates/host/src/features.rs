@@ -18,8 +18,6 @@ use crate::platform::platform;
 /// Why the portable platform lacks a feature.
 const NOT_LINUX: &str =
     if cfg!(target_os = "linux") { "this Linux lacks /proc or prctl" } else { "this host does not run Linux" };
-const USE_CONTAINER: &str = "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master \
-                             help manual installation`)";
 /// The variable with which a user accepts that addresses are random.
 const ALLOW_ASLR: &str = "SPLITBRAIN_ALLOW_ASLR";
 
@@ -144,8 +142,7 @@ impl HostFeature {
     /// Returns what gives this host the feature.
     #[must_use]
     pub fn remedy(self) -> String {
-        let remedy =
-            if platform().is_linux() { self.remedy_for(HostSettings::read()) } else { USE_CONTAINER.to_owned() };
+        let remedy = if platform().is_linux() { self.remedy_for(HostSettings::read()) } else { use_linux() };
         if self == Self::FixedAddresses { format!("{remedy}, or accept this with {ALLOW_ASLR}=1") } else { remedy }
     }
 
@@ -184,7 +181,15 @@ pub fn allows_random_addresses() -> bool {
 /// Returns the error for an attempt that only Linux allows.
 #[must_use]
 pub fn needs_linux(attempt: &str) -> SystemError {
-    SystemError { attempt: attempt.to_owned(), source: io::Error::other(format!("{NOT_LINUX}; {USE_CONTAINER}")) }
+    SystemError { attempt: attempt.to_owned(), source: io::Error::other(format!("{NOT_LINUX}; {}", use_linux())) }
+}
+
+fn use_linux() -> String {
+    let limit = if cfg!(target_arch = "x86_64") { "" } else { "; the supervisor also needs an x86-64 machine" };
+    format!(
+        "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master help manual \
+         installation`{limit})"
+    )
 }
 
 /// What tells which remedy fits.

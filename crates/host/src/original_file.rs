@@ -13,7 +13,7 @@ use std::time::SystemTime;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
-use crate::platform::NO_ATIME;
+use crate::platform::{NO_ATIME, platform};
 
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.
 pub const REMOVED_FILES: &str = "removed-files";
@@ -54,10 +54,10 @@ pub enum Fingerprint {
 
 impl Fingerprint {
     /// Returns the fingerprints of a file.
-    pub fn all_of(file: &Metadata) -> impl Iterator<Item = Self> + use<> {
-        let inode = file.created().map(|born| Self::Inode(file.ino(), born));
+    pub fn all_of(path: &Path, file: &Metadata) -> impl Iterator<Item = Self> + use<> {
+        let inode = platform().birth_time(path, file).map(|born| Self::Inode(file.ino(), born));
         let modified = file.modified().map(|time| Self::Modified(file.len(), time));
-        [inode, modified, file.accessed().map(Self::Accessed)].into_iter().flatten()
+        [inode, modified.ok(), file.accessed().map(Self::Accessed).ok()].into_iter().flatten()
     }
 }
 
@@ -65,8 +65,9 @@ impl OriginalFile {
     /// Describes a file without reading it.
     #[must_use]
     pub fn new(path: PathBuf, file: &Metadata) -> Self {
-        let born = file.created().or(file.modified()).ok();
-        Self { path, length: file.len(), born, fingerprints: Fingerprint::all_of(file).collect(), sample: None }
+        let born = platform().birth_time(&path, file).or(file.modified().ok());
+        let fingerprints = Fingerprint::all_of(&path, file).collect();
+        Self { path, length: file.len(), born, fingerprints, sample: None }
     }
 
     /// Describes a file with a sample of its content, if that can be read without changing its access time.
@@ -96,7 +97,7 @@ impl OriginalFile {
     #[must_use]
     pub fn has_disappeared(&self) -> bool {
         let identifies = |print| !matches!(print, Fingerprint::Accessed(_)) && self.fingerprints.contains(&print);
-        !self.path.symlink_metadata().is_ok_and(|file| Fingerprint::all_of(&file).any(identifies))
+        !self.path.symlink_metadata().is_ok_and(|file| Fingerprint::all_of(&self.path, &file).any(identifies))
     }
 }
 

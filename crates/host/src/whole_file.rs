@@ -83,10 +83,11 @@ fn replace(path: &Path, text: &str, there: Option<&Metadata>) -> io::Result<()> 
         partial.as_file().set_permissions(there.permissions())?;
     }
     // Without this order a crash could leave the new name with an incomplete file.
-    partial.as_file().sync_all()?;
+    // On macOS, `sync_all` flushes the whole drive, and fails on network shares.
+    rustix::fs::fsync(partial.as_file())?;
     partial.persist(path).map_err(|error| error.error)?;
     // The rename is durable only when the directory is synced.
-    File::open(folder_of(path))?.sync_all()
+    Ok(rustix::fs::fsync(File::open(folder_of(path))?)?)
 }
 
 /// Creates a partial file in the directory of `path`. Only within one file system is a rename atomic.

@@ -5,11 +5,23 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::Pid;
 use splitbrain_core::base::thread_status::ThreadStatus;
+use splitbrain_sim::cluster::Activity;
 
 /// The most processes of one node that are examined.
 const MAX_PROCESSES: usize = 100;
 /// The CPU time from which on a thread counts as computing. A thread that only starts on a busy machine has less.
 const MIN_CPU_MS: u64 = 50;
+
+/// Returns what the processes below `guard` do now.
+pub(super) fn activity_below(guard: Pid) -> Activity {
+    if computes_below(guard) {
+        Activity::Computes
+    } else if Path::new("/proc/self").exists() {
+        Activity::Waits
+    } else {
+        Activity::Unknown
+    }
+}
 
 /// Returns whether a thread of a process below `guard` computes now.
 pub(super) fn computes_below(guard: Pid) -> bool {

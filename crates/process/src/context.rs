@@ -42,6 +42,15 @@ impl LaunchContext {
         feature.refusal(&self.executable).is_some()
     }
 
+    /// Returns the cause and the remedy if this run may use the supervisor, but the host has none.
+    pub fn missing_supervisor(&self) -> Option<String> {
+        if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.time_mode) {
+            return None;
+        }
+        let (cause, remedy) = (HostFeature::Ptrace.refusal(&self.executable)?, HostFeature::Ptrace.remedy());
+        Some(format!("that needs the supervisor, but {cause}; {remedy}"))
+    }
+
     pub fn warn_if_lacking(&self, feature: HostFeature) {
         self.fallbacks.borrow_mut().extend(feature.explanation(&self.executable));
     }

@@ -98,11 +98,6 @@ impl Launcher {
 
     /// Notes how the program keeps time, for its next starts.
     pub fn note(&self, runtime: Runtime) {
-        if runtime == Runtime::Shim && self.context.time_mode != TimeMode::Shims {
-            let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
-                           time, without disk faults and assertions; see `master doctor`";
-            self.context.fallbacks.borrow_mut().insert(message.to_owned());
-        }
         if let Some(command) = self.user_program() {
             self.context.runtimes.borrow_mut().insert(command.to_vec(), runtime);
         }
@@ -241,8 +236,7 @@ impl Launcher {
         let mut command = node_command(&self.context.executable, std::process::id());
         fix_environment(&mut command);
         command.arg0(self.name.to_string()).arg(role);
-        // Signals of a terminal go to its whole process group, and are meant for the master only.
-        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(open_log(&self.log)?);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(open_log(&self.log)?);
         Ok(command)
     }
 
@@ -252,7 +246,7 @@ impl Launcher {
             self.context.warn_if_lacking(HostFeature::FixedAddresses);
         }
         let mut command = self.command("guard")?;
-        command.arg("--");
+        platform().detach_guard(command.arg("--"));
         Ok(command)
     }
 
@@ -287,7 +281,8 @@ impl Launcher {
             program => ("client", program.protocol_of_clients(), None),
         };
         let mut command = self.command(role)?;
-        command.envs(SMALL_ALLOCATOR).args(protocol).args(&self.data).args(bug);
+        // Signals of a terminal go to its whole process group, and are meant for the master only.
+        command.process_group(0).envs(SMALL_ALLOCATOR).args(protocol).args(&self.data).args(bug);
         Ok(command)
     }
 
@@ -349,7 +344,7 @@ pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
 /// The variables of the user's environment that nodes keep. They name the places of programs, toolchains, libraries and
 /// caches: without them `go run` has no cache, and `cargo` or `java` may not be found. They do not change what a
 /// program does.
-const PLACES: [&str; 22] = [
+const PLACES: [&str; 25] = [
     "PATH",
     "HOME",
     "TMPDIR",
@@ -357,6 +352,9 @@ const PLACES: [&str; 22] = [
     "XDG_CONFIG_HOME",
     "XDG_DATA_HOME",
     "LD_LIBRARY_PATH",
+    "DYLD_LIBRARY_PATH",
+    "DEVELOPER_DIR",
+    "SDKROOT",
     "GOROOT",
     "GOPATH",
     "GOCACHE",

@@ -9,12 +9,14 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::SystemTime;
 
 use splitbrain_container::PRIVATE_DIRECTORIES;
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_host::fixed_modes;
 use splitbrain_host::original_file::{Fingerprint, removed_data_directory};
+use splitbrain_host::platform::platform;
 
 use crate::user_files::{UserFiles, files_below};
 
@@ -27,8 +29,8 @@ pub(super) struct NodeDirectories {
     /// The private directories, in the order of [`PRIVATE_DIRECTORIES`], if the node has a network.
     private: Option<[OwnedFd; 3]>,
     data: PathBuf,
-    /// The state of `data` when the node first started.
-    data_at_start: Option<Metadata>,
+    /// When `data` was created, as found at the node's first start.
+    data_born: Option<SystemTime>,
     /// The directory of all nodes.
     nodes: PathBuf,
     user_files: Rc<RefCell<UserFiles>>,
@@ -41,14 +43,15 @@ type Directory = (PathBuf, &'static str);
 /// A device and an inode number, with a fingerprint because the numbers are reused.
 type FileIdentity = (u64, u64, Option<Fingerprint>);
 
-fn identity_of(file: &Metadata) -> FileIdentity {
-    (file.dev(), file.ino(), Fingerprint::all_of(file).next())
+fn identity_of(path: &Path, file: &Metadata) -> FileIdentity {
+    (file.dev(), file.ino(), Fingerprint::all_of(path, file).next())
 }
 
 impl NodeDirectories {
     pub fn new(node: NodeName, data: PathBuf, nodes: &Path, user_files: &Rc<RefCell<UserFiles>>) -> Self {
-        let (data_at_start, nodes, user_files) = (data.metadata().ok(), nodes.to_owned(), Rc::clone(user_files));
-        Self { node, private: None, data, data_at_start, nodes, user_files, saved: RefCell::default() }
+        let data_born = data.metadata().ok().and_then(|status| platform().birth_time(&data, &status));
+        let (nodes, user_files) = (nodes.to_owned(), Rc::clone(user_files));
+        Self { node, private: None, data, data_born, nodes, user_files, saved: RefCell::default() }
     }
 
     /// Returns the node's `/tmp`, which its next start gets again.
@@ -84,8 +87,8 @@ impl NodeDirectories {
         for (root, name) in directories.into_iter().filter(|(root, _)| !root.is_symlink()) {
             access.push(OwnerAccess::to_directories(&root));
             for (source, metadata) in files_below(&root, usize::MAX) {
-                if saved.contains(&identity_of(&metadata))
-                    || !user_files.was_moved(&source, &metadata, self.data_at_start.as_ref())
+                if saved.contains(&identity_of(&source, &metadata))
+                    || !user_files.was_moved(&source, &metadata, self.data_born)
                 {
                     continue;
                 }
@@ -97,7 +100,7 @@ impl NodeDirectories {
         let (node, count) = (self.node, counted(moved.len() as u64, "file"));
         let outcome = match save(&moved) {
             Ok(directory) => {
-                saved.extend(moved.iter().map(|file| identity_of(&file.metadata)));
+                saved.extend(moved.iter().map(|file| identity_of(&file.source, &file.metadata)));
                 format!("saved in {}", directory.display())
             }
             Err(error) => format!("LOST, because saving failed: {error}"),

@@ -29,7 +29,7 @@ use splitbrain_sim::cluster::{
     how_it_died,
 };
 
-use crate::activity::computes_below;
+use crate::activity::activity_below;
 use crate::cpus::{THIS_THREAD, allowed_cpus};
 use crate::listener::ListenerMonitor;
 use crate::log_tail::{LogTail, MAX_TAIL_BYTES};
@@ -212,7 +212,7 @@ impl NodePipes {
                 return Err(self.explain_death(status));
             }
             if let NodeProcess::Guard(guard) = self.process {
-                let activity = if computes_below(guard) { Activity::Computes } else { Activity::Waits };
+                let activity = activity_below(guard);
                 log::debug!(target: PROCESSES, "{} is silent: {activity:?}", self.name);
                 // A program that is being killed no longer shows what it did.
                 if !self.watchdog.has_killed(self.process) {
@@ -408,8 +408,7 @@ impl NodePipes {
         if let Ok(None) = self.child.try_wait() {
             self.process.end();
             if self.wait_for(KILL_WAIT).is_none() {
-                // The guard cannot end its program. Without the guard, the program becomes a child of the master, which
-                // kills it at the end.
+                // The guard cannot end its program. The master kills that at the end.
                 let _ = self.child.kill();
                 let _ = self.wait_for(EXIT_WAIT);
             }
@@ -450,7 +449,12 @@ impl NodePipes {
             self.line.clear();
         }
         while !self.line.ends_with(b"\n") {
+            // Only Linux kills a program together with its guard, which closes the pipe.
+            let end = if platform().is_linux() { None } else { self.child.try_wait().ok().flatten() };
             if self.is_silent() {
+                if let Some(status) = end {
+                    return Err(self.explain_death(status));
+                }
                 return Ok(None);
             }
             if self.read_chunk() == 0 {

@@ -294,6 +294,10 @@ impl Spawner for Processes {
         self.context.fallbacks.borrow().iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
     }
 
+    fn missing_supervisor(&self) -> Option<String> {
+        self.context.missing_supervisor()
+    }
+
     fn runs_nodes_in_parallel(&self) -> bool {
         true
     }
@@ -384,9 +388,13 @@ impl Spawner for Processes {
         }
         if let Some(option) =
             program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))
-            && ![TimeMode::Auto, TimeMode::Virtual].contains(&self.context.time_mode)
         {
-            return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
+            if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.context.time_mode) {
+                return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
+            }
+            if let Some(why) = self.context.missing_supervisor() {
+                return Err(unusable_option(option, &why));
+            }
         }
         let launcher = self.launcher(name, program, beginning, disk)?;
         starting::spawn(launcher, self.prepared.remove(&name), lines)

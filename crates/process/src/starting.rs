@@ -126,6 +126,9 @@ impl Host for FirstStart {
             let error = match result {
                 Err(error) if next_may_work => error,
                 result => {
+                    if result.is_ok() && host.runtime() == Runtime::Shim {
+                        self.launcher.warn_of_shim();
+                    }
                     match result {
                         Ok(()) => self.launcher.note(runtime),
                         Err(_) => host.kill(),
@@ -183,6 +186,15 @@ fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost
 }
 
 impl Launcher {
+    fn warn_of_shim(&self) {
+        if self.context.time_mode != TimeMode::Shims {
+            let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
+                           time, without disk faults and assertions, and with other random numbers than in golden files \
+                           and records from the supervisor; see `master doctor`";
+            self.context.fallbacks.borrow_mut().insert(message.to_owned());
+        }
+    }
+
     /// Refuses a program that has started without the supervisor, if one of its options needs that.
     fn check_options(&self, runtime: Runtime) -> Result<(), ProtocolError> {
         let (refused, advice) = match self.supervisor_option() {

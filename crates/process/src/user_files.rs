@@ -15,6 +15,7 @@ use std::rc::Rc;
 use std::time::SystemTime;
 
 use splitbrain_host::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
+use splitbrain_host::platform::platform;
 
 /// The number of entries that are listed below one of the user's directories, nearest first.
 const MAX_LISTED: usize = 10_000;
@@ -104,9 +105,9 @@ impl UserFiles {
         }
     }
 
-    /// Returns whether a file of a node is a user file that has left its place. `directory` describes the
-    /// node's data directory when it was new.
-    pub fn was_moved(&mut self, path: &Path, file: &Metadata, directory: Option<&Metadata>) -> bool {
+    /// Returns whether a file of a node is a user file that has left its place. `directory` is when the
+    /// node's data directory was created.
+    pub fn was_moved(&mut self, path: &Path, file: &Metadata, directory: Option<SystemTime>) -> bool {
         // Nothing is listed for confined programs, which cannot move the user's files.
         if self.listed.is_empty() {
             return false;
@@ -115,9 +116,10 @@ impl UserFiles {
             self.index(original);
         }
         // A file that is older than the run was renamed into it. The directory shows the file system's own clock.
-        let start = directory.and_then(|directory| directory.created().ok()).map(|time| time.min(self.started));
-        let mut was_moved = file.nlink() == 1 && file.created().is_ok_and(|born| Some(born) < start);
-        for clue in Fingerprint::all_of(file).map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
+        let start = directory.map(|time| time.min(self.started));
+        let mut was_moved =
+            file.nlink() == 1 && platform().birth_time(path, file).is_some_and(|born| Some(born) < start);
+        for clue in Fingerprint::all_of(path, file).map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
             let is_match = |original: &&Rc<OriginalFile>| match clue {
                 Clue::Fingerprint(_) => original.has_disappeared(),
                 Clue::Length(_) | Clue::Name(_) => {

@@ -43,7 +43,7 @@ impl Supervisor {
 
 /// Standard streams are left out: a tool such as `jq` would write colors to the file.
 fn is_isatty(syscall: &Registers) -> bool {
-    let request = u64::from(syscall.args()[1] as u32);
+    let request = syscall.args()[1] as u32 as libc::Ioctl;
     syscall.number() == libc::SYS_ioctl
         && !(0..=libc::STDERR_FILENO).contains(&syscall.fd().0)
         && [libc::TCGETS, libc::TCGETS2, libc::TIOCGWINSZ].contains(&request)

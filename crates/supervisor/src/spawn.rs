@@ -18,8 +18,8 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started,
-    program_command, restrict_socket_families,
+    EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, exec_program, keep_capabilities, node_command,
+    not_started, restrict_socket_families,
 };
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
@@ -212,12 +212,13 @@ impl Supervisor {
 /// The kernel refuses, or the program cannot be started.
 pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
     become_tracee(profile)?;
-    // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
-    let mut command = program_command(argv)?;
-    command.env_remove("PYTHONHASHSEED");
-    let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
-    command.envs(defaults.filter(|(variable, _)| std::env::var_os(variable).is_none()));
-    Err(not_started(&argv[0], &command.exec()))
+    let error = exec_program(argv, |command| {
+        // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
+        command.env_remove("PYTHONHASHSEED");
+        let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
+        command.envs(defaults.filter(|(variable, _)| std::env::var_os(variable).is_none()))
+    });
+    Err(not_started(&argv[0], &error))
 }
 
 fn become_tracee(profile: Profile) -> io::Result<()> {

@@ -40,7 +40,7 @@ pub struct EmulatedTerminal {
 }
 
 /// The `ioctl` requests that [`Supervisor::control_terminal`] emulates.
-pub const TERMINAL_REQUESTS: [u64; 13] = [
+pub const TERMINAL_REQUESTS: [libc::Ioctl; 13] = [
     TCGETS, TCGETS2, TCSETS, TCSETSW, TCSETSF, TCSETS2, TCSETSW2, TCSETSF2, TIOCGWINSZ, TIOCSWINSZ, TCSBRK, TCXONC,
     TCFLSH,
 ];
@@ -74,7 +74,7 @@ impl Supervisor {
     }
 
     /// Handles an `ioctl` on the terminal.
-    pub fn control_terminal(&mut self, tid: Tid, request: u64, arg: Address) -> Handled {
+    pub fn control_terminal(&mut self, tid: Tid, request: libc::Ioctl, arg: Address) -> Handled {
         let memory = self.tasks.process_of(tid).memory.as_user(tid);
         let terminal = self.terminal.as_mut().ok_or(Errno::NOTTY)?;
         let bytes = if matches!(request, TCGETS | TCSETS | TCSETSW | TCSETSF) { TERMIOS_BYTES } else { TERMIOS2_BYTES };

@@ -1,5 +1,7 @@
 //! `master replay`: repeats the trace of a run, or the recording of a server or client in real time.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use splitbrain_container::Orphans;
@@ -21,12 +23,15 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     let interruption = listen()?;
     let _limit = arguments.limits.limit(&interruption)?;
+    let fallbacks = RefCell::new(BTreeSet::new());
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
         let (nodes, _removal) = scratch_directory(&interruption)?;
         let folder = nodes.path().join("nodes");
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, time, &interruption);
-        Ok::<_, ToolError>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
+        let result = cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {});
+        fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
+        Ok::<_, ToolError>(result)
     };
     // A pipe can be read only once.
     let may_retry = path.is_file();
@@ -74,6 +79,10 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
             Ok(verdict)
         }
         Err(stop) => {
+            // The host may be the cause.
+            for fallback in fallbacks.take() {
+                tell(format_args!("warning: {fallback}"));
+            }
             tell(format_args!("error: {name}: {stop}"));
             Ok(stop.verdict())
         }

@@ -2,11 +2,13 @@
 
 import asyncio
 import json
+import os
 import selectors
 import subprocess
 import sys
 
 assert selectors.DefaultSelector is selectors.KqueueSelector
+os.setpgrp()  # Launchers do this, and the leader of a session may not.
 
 
 async def serve():

@@ -5,6 +5,7 @@ use std::process::{Command, Output};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
+use test_needs::needs;
 
 use super::harness::{Cluster, Console, Plan, ended};
 use crate::support::waiting::wait_until;
@@ -180,6 +181,7 @@ fn a_load_ends_after_its_duration_without_a_majority() {
     assert!(String::from_utf8_lossy(&output.stderr).matches(" is waiting: ").count() < 5, "{output:?}");
 }
 
+#[needs(linux)]
 #[test]
 fn a_load_has_more_connections_than_the_soft_limit_on_open_files() {
     let cluster = Cluster::of_three(PAXOS);

@@ -187,13 +187,13 @@ fn maelstrom_programs() {
     }
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn hosts_with_ipv4_and_clients_that_only_run_commands() {
     assert_hosts_obey(&hosts("network=ip"), &[], &[Transport::Udp, Transport::Tcp]);
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn hosts_with_ipv6_and_client_programs() {
     assert_hosts_obey(
@@ -203,7 +203,7 @@ fn hosts_with_ipv6_and_client_programs() {
     );
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn localhost_with_client_programs() {
     assert_hosts_obey(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), &[], &[Transport::Udp, Transport::Tcp]);
@@ -255,7 +255,7 @@ fn a_service_takes_delays_and_rates_after_nodes_and_all_else_is_reported() {
     }
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn links_between_clients_are_listed_once_they_are_used() {
     let run = hosts("network=ip");
@@ -268,7 +268,7 @@ fn links_between_clients_are_listed_once_they_are_used() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn leave_cannot_disconnect_a_host() {
     let outcome = Bench::new("").run(&[], "run \"sleep 100\" network=ip\ncluster servers=1 clients=1\nleave c1\n");

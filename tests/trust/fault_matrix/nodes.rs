@@ -166,19 +166,19 @@ fn maelstrom_programs() {
     Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[]);
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn hosts_with_their_own_addresses() {
     Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[]);
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn servers_on_localhost() {
     Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[]);
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn client_programs() {
     Kind::ClientProgram

@@ -33,7 +33,7 @@ fn logged(workspace: &Workspace, arguments: &[&str]) -> (Outcome, String) {
     (Outcome { text, ..outcome }, log)
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace, fixed_addresses)]
 #[test]
 fn the_log_changes_neither_the_trace_nor_the_record() {
     let workspace = workspace();

@@ -8,7 +8,7 @@ use test_needs::needs;
 
 use super::{MASTER, Outcome, Workspace};
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_large_configuration_with_a_path_that_is_not_utf8_arrives() {
     // The configuration has the adapter once for each server, which exceeds a pipe and the limit for an argument.

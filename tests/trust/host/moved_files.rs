@@ -64,7 +64,7 @@ fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
     }
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_moved_file_is_saved_before_a_tool_replaces_it() {
     for way in ["mv ada/notes {data}", "cp ada/notes {data}; rm ada/notes"] {
@@ -79,7 +79,7 @@ fn a_moved_file_is_saved_before_a_tool_replaces_it() {
     }
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn deleted_scratch_files_and_copies_bring_no_warning() {
     let commands = "exec s1 \"sh -c 'rm ada/old; cp -p ada/notes {data}; ln ada/notes {data}/link; cd {data}; \
@@ -88,7 +88,7 @@ fn deleted_scratch_files_and_copies_bring_no_warning() {
     assert!(!outcome.text.contains("moved"), "{outcome:?}");
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_file_from_outside_the_working_directory_is_saved() {
     let outside = Workspace::with(&[("far away", "only copy\n")]);
@@ -96,7 +96,7 @@ fn a_file_from_outside_the_working_directory_is_saved() {
     assert_eq!(saved_file(&outcome, "run/far away"), "only copy\n");
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(ptrace)]
 #[test]
 fn a_passing_test_names_the_saved_file() {
     let workspace = workspace("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");

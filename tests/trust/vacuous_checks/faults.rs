@@ -91,7 +91,7 @@ fn a_program_for_maelstrom_in_real_time() {
     assert_refuses_clock_faults(MAELSTROM);
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_program_with_sockets_in_virtual_time() {
     assert_wipes_socket_program("virtual");

@@ -1,13 +1,11 @@
 //! Crosses each kind of gap with each subcommand and report, and with the library.
 
-use std::process::Command;
-
 use splitbrain::base::Verdict;
 use splitbrain::{GapKind, Options};
 use test_needs::needs;
 
 use super::{Directory, assert_says};
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, launcher_in};
 use crate::support::hosts::RESTRICT;
 
 /// A way to get a gap from a program.
@@ -118,12 +116,12 @@ impl Row {
     }
 
     fn master(&self, directory: &Directory, arguments: &str) -> String {
-        let mut command = Command::new("env");
+        let mut command = launcher_in("env", directory.0.path());
         if self.kind == GapKind::HostFallback {
-            command.arg(&*RESTRICT).arg("aslr");
+            command.arg(&*RESTRICT).arg("aslr").env_remove("SPLITBRAIN_ALLOW_ASLR");
         }
-        command.arg(env!("CARGO_BIN_EXE_master")).args(arguments.split(' ')).current_dir(directory.0.path());
-        golden(&Run::begin(command.env("COLUMNS", "0").env("SPLITBRAIN_KEEP_MB", "0"), "").end())
+        command.arg(env!("CARGO_BIN_EXE_master")).args(arguments.split(' '));
+        golden(&Run::begin(command.env("SPLITBRAIN_KEEP_MB", "0"), "").end())
     }
 
     /// Returns what is wrong with the cells of this row.
@@ -164,7 +162,7 @@ fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
     let directory = SOUND.directory();
@@ -256,7 +254,7 @@ fn merged_shards_name_the_seeds_of_a_gap_and_need_the_same_script() {
     assert_says(&directory.master("explore merge shards"), 2, "different versions of the script");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_power_search_warns_if_nothing_was_on_the_disk() {
     let script = "run \"sleep 99\" network=ip\ncluster servers=1\nnemesis for 2s\nexec s1 \"true\"\n";
@@ -264,7 +262,7 @@ fn a_power_search_warns_if_nothing_was_on_the_disk() {
     assert_says(&output, 0, "a crash could lose nothing");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn truncated_output_is_not_accepted_as_a_golden_file() {
     let directory = Directory::with_script("");

@@ -48,7 +48,7 @@ fn every_check_after_the_faults_is_a_judgment() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_command_that_ends_after_the_faults_is_a_judgment() {
     let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\

@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::fs::File;
 use std::io;
-use std::os::unix::process::CommandExt as _;
 use std::process::{ExitCode, exit};
 
 use nix::sys::personality::{self, Persona};
@@ -11,7 +10,7 @@ use nix::sys::prctl::set_thp_disable;
 use nix::unistd::{Pid, dup2_stdin, setpgid};
 use splitbrain_sys::{ForkResult, fork};
 
-use crate::command::program_command;
+use crate::command::exec_program;
 use crate::guard::{GuardConfig, Guarded, close_stdin_and_stdout, end_like, not_started, open_null, run_guarded};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::ipc_keys::remove_listed_objects;
@@ -71,7 +70,7 @@ fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -
     let _ = disable_address_randomization();
     // The allocator of the master refuses huge pages for its process, and programs inherit that.
     let _ = set_thp_disable(false);
-    let error = program_command(words)?.exec();
+    let error = exec_program(words, |command| command);
     Err(not_started(&words[0], &error))
 }
 

@@ -199,6 +199,11 @@ impl ProgramSchedule {
         }
         run.perform_lines(&plan.lines[..plan.first_slot().position])?;
         let cluster = run.cluster();
+        if self.needs_supervisor.is_some() || self.kinds.contains(&POWER) {
+            for server in &self.cluster.servers {
+                cluster.check_host_supervises(*server, "search with these options")?;
+            }
+        }
         run.is_supervised = !cluster.goes_by_wall_clock()
             && self.cluster.servers.iter().all(|server| cluster.capabilities(*server).supervisor);
         if let Some(option) = &self.needs_supervisor

@@ -10,9 +10,11 @@ mod linux;
 mod posix;
 
 use std::collections::BTreeSet;
+use std::fs::Metadata;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
+use std::time::SystemTime;
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -61,6 +63,9 @@ pub trait Platform {
     /// The program cannot be started.
     fn spawn(&self, command: &mut Command) -> io::Result<Child>;
 
+    /// Keeps the guard that `command` starts away from the signals of the terminal.
+    fn detach_guard(&self, command: &mut Command);
+
     /// Has `signal` sent to this process when `parent` ends. On Linux the end of the thread that started it counts.
     ///
     /// # Errors
@@ -100,6 +105,11 @@ pub trait Platform {
 
     /// Binds a thread, and the processes that it starts from now on, to some CPUs, if that is possible.
     fn set_cpus(&self, _thread: Pid, _cpus: &[usize]) {}
+
+    /// Returns when the file at `path`, which `file` describes, was created, if the file system knows that.
+    fn birth_time(&self, _path: &Path, file: &Metadata) -> Option<SystemTime> {
+        file.created().ok()
+    }
 
     /// Returns whether a directory is known to be on a mount whose files cannot be executed.
     fn is_noexec(&self, _directory: &Path) -> bool {

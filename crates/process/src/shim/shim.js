@@ -477,6 +477,7 @@ function takeOver(ofNodes, handed) {
     const group = -pid || all.get(realProcess).group;
     const guard = all.get(all.get(realProcess).group)?.parent; // that of the node's first process
     const isOfRun = (other) => other === realProcess
+      || (!hasProc && all.get(other)?.group === all.get(realProcess).group) // no subreaper adopts orphans
       || (all.has(other) && (all.get(other).parent === guard || isOfRun(all.get(other).parent)));
     const isMeant = (other) => other === pid || all.get(other).group === group || (pid === -1 && other !== realProcess);
     const found = [...all.keys()].filter((other) => isMeant(other) && isOfRun(other));

@@ -580,7 +580,7 @@ def take_over(folder):
         own, guard = real_getpid(), parents.get(leader)
 
         def is_of_run(pid):
-            return pid == own or pid in parents and (parents[pid] == guard or is_of_run(parents[pid]))
+            return pid == own or pid in parents and (parents[pid] == guard or groups[pid] == leader or is_of_run(parents[pid]))
 
         return {pid: group for pid, group in groups.items() if is_of_run(pid)}
 

@@ -22,6 +22,9 @@ fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
         (None, Activity::Computes) => {
             "it wrote no output and is busy on the CPU; is it in an infinite loop?".to_owned()
         }
+        (None, Activity::Unknown) => "it wrote no output; does it flush its standard output, is it in a busy loop, or \
+                                      does it use sockets, which needs Linux and the `run` option `network`?"
+            .to_owned(),
         (Some(line), _) => format!("its last output, with no `done` after it: {line}"),
     }
 }
@@ -59,6 +62,8 @@ pub enum Activity {
     Waits,
     /// A thread uses the CPU.
     Computes,
+    /// This host does not show it.
+    Unknown,
 }
 
 /// The transport protocol of a socket on which a program listens.

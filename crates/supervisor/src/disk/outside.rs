@@ -59,6 +59,7 @@ impl Supervisor {
         {
             disk.notes.outside.note_opened(
                 &file,
+                path,
                 &shown(&real, self.namespaces.as_ref()),
                 flags.bits().cast_signed() & libc::O_DSYNC != 0,
             );

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_disk::HostInode;
 use splitbrain_host::fixed_modes;
 use splitbrain_host::original_file::{Fingerprint, OriginalFile, REMOVED_FILES, removed_data_directory};
+use splitbrain_host::platform::platform;
 
 use crate::state::Supervisor;
 
@@ -40,8 +41,8 @@ impl Supervisor {
 
     fn copy_if_moved(&self, path: &Path, file: &Metadata) -> io::Result<()> {
         let (Some(data), Some(nodes)) = (&self.data_directory, &self.inodes.directory_of_nodes) else { return Ok(()) };
-        let was_renamed =
-            !self.inodes.was_created(HostInode::of(file)) && file.created().ok() < data.metadata()?.created().ok();
+        let was_renamed = !self.inodes.was_created(HostInode::of(file))
+            && platform().birth_time(path, file) < platform().birth_time(data, &data.metadata()?);
         let originals = self.inodes.removed_originals.get(&file.len()).map_or(&[][..], Vec::as_slice);
         if (!was_renamed && originals.is_empty()) || data.is_symlink() {
             return Ok(());

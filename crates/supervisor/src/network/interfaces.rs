@@ -196,7 +196,8 @@ pub fn proc_ipv6_route(interfaces: &[Interface]) -> String {
 
 impl Supervisor {
     /// Emulates the `SIOC` requests, which work on any socket.
-    pub fn interface_ioctl(&self, tid: Tid, request: u64, address: Address) -> Handled {
+    pub fn interface_ioctl(&self, tid: Tid, request: u32, address: Address) -> Handled {
+        let request = u64::from(request);
         let (memory, interfaces) = (self.memory(tid), self.network().interfaces());
         match request {
             libc::SIOCGIFCONF => return self.list_addresses(tid, address),

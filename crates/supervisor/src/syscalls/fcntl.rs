@@ -21,10 +21,10 @@ pub const F_GETOWN_EX: i32 = 16;
 /// The types in `struct f_owner_ex`.
 const F_OWNER_TID: i32 = 0;
 const F_OWNER_PGRP: i32 = 2;
-const FIOSETOWN: u64 = 0x8901;
-const SIOCSPGRP: u64 = 0x8902;
-const FIOGETOWN: u64 = 0x8903;
-const SIOCGPGRP: u64 = 0x8904;
+const FIOSETOWN: libc::Ioctl = 0x8901;
+const SIOCSPGRP: libc::Ioctl = 0x8902;
+const FIOGETOWN: libc::Ioctl = 0x8903;
+const SIOCGPGRP: libc::Ioctl = 0x8904;
 
 /// `close`, `close_range`, and `dup2` and `dup3`, which close their second fd.
 pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -99,7 +99,7 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     let with_id = |supervisor: &Supervisor, id: Pid| {
         rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &id.as_raw().to_bytes())))
     };
-    let (request, file) = (u64::from(request as u32), supervisor.descriptor(tid, syscall.fd())?);
+    let (request, file) = (request as u32 as libc::Ioctl, supervisor.descriptor(tid, syscall.fd())?);
     if supervisor.is_isatty_of_assertions(tid, syscall) {
         return Ok(Return(0));
     }
@@ -131,7 +131,7 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             Ok(PassThrough)
         }
         (_, FileKind::Socket { .. }) if supervisor.network.is_none() => Ok(PassThrough),
-        (request, FileKind::Socket { .. }) => supervisor.interface_ioctl(tid, request, arg),
+        (request, FileKind::Socket { .. }) => supervisor.interface_ioctl(tid, request as u32, arg),
         // What is left concerns one kind of file system or disk.
         _ => Err(Errno::NOTTY),
     }

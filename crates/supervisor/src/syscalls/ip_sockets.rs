@@ -22,8 +22,8 @@ const SOCKET_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 /// `SOCK_MAX` and `IPPROTO_MAX`.
 const TYPES: i32 = 11;
 const PROTOCOLS: i32 = 263;
-pub const SIOCATMARK: u64 = 0x8905;
-const SIOCOUTQNSD: u64 = 0x894b;
+pub const SIOCATMARK: libc::Ioctl = 0x8905;
+const SIOCOUTQNSD: libc::Ioctl = 0x894b;
 
 /// A syscall on an IP socket.
 pub struct SocketCall {
@@ -171,12 +171,12 @@ fn getsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errn
 
 pub fn ioctl(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
     let [_, request, result, ..] = call.syscall.args();
-    let queue = match u64::from(request as u32) {
+    let queue = match request as u32 as libc::Ioctl {
         libc::FIONREAD => Queue::Unread,
         libc::TIOCOUTQ => Queue::Unacknowledged,
         SIOCOUTQNSD => Queue::Unsent,
         SIOCATMARK => Queue::AtMark,
-        request => return supervisor.interface_ioctl(call.tid, request, result),
+        request => return supervisor.interface_ioctl(call.tid, request as u32, result),
     };
     let length = supervisor.stack().queue_length(call.socket, queue)?;
     supervisor.memory(call.tid).write(result, &length).map(|()| Return(0))

@@ -105,7 +105,7 @@ pub fn sched_rr_get_interval(supervisor: &mut Supervisor, tid: Tid, syscall: &Re
 pub fn priority(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [which, id, nice, ..] = syscall.args();
     let tasks = &supervisor.tasks;
-    let threads = match (which as u32, VirtualPid::from_arg(id)) {
+    let threads = match (which as _, VirtualPid::from_arg(id)) {
         (libc::PRIO_PROCESS, _) => vec![supervisor.target_thread(tid, id)?],
         (libc::PRIO_PGRP, id) => {
             let group = if id.0 == 0 { nix::unistd::getpgid(Some(tasks[tid].pid)).ok() } else { tasks.real_group(id) };

@@ -53,7 +53,9 @@ pub fn sigmask(tid: Pid) -> io::Result<u64> {
     let mut mask = 0_u64;
     // SAFETY: The kernel writes as many bytes to `data` as `addr` says, which is the size of `mask`, or fails. Every bit
     // pattern is a valid `u64`.
-    check(unsafe { libc::ptrace(libc::PTRACE_GETSIGMASK, tid.as_raw(), number(size_of::<u64>()), &raw mut mask) })?;
+    check(unsafe {
+        libc::ptrace(libc::PTRACE_GETSIGMASK as _, tid.as_raw(), number(size_of::<u64>()), &raw mut mask)
+    })?;
     Ok(mask)
 }
 
@@ -63,7 +65,9 @@ pub fn sigmask(tid: Pid) -> io::Result<u64> {
 /// `ESRCH`.
 pub fn set_sigmask(tid: Pid, mask: u64) -> io::Result<()> {
     // SAFETY: The kernel reads as many bytes at `data` as `addr` says, which is the size of `mask`, or fails.
-    check(unsafe { libc::ptrace(libc::PTRACE_SETSIGMASK, tid.as_raw(), number(size_of::<u64>()), &raw const mask) })
+    check(unsafe {
+        libc::ptrace(libc::PTRACE_SETSIGMASK as _, tid.as_raw(), number(size_of::<u64>()), &raw const mask)
+    })
 }
 
 /// Returns the x87, SSE and AVX registers of a thread, as bytes that are equal if the registers are (`PTRACE_GETREGSET`).

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus, exit};
 
@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_host::platform::{Linux, Platform as _};
 use splitbrain_sys::{ForkResult, fork};
 
-use crate::command::program_command;
+use crate::command::exec_program;
 use crate::guard::{close_stdin_and_stdout, end_like, not_started, open_null};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, while_trying};
@@ -161,7 +161,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
 
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
     confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
-    let error = program_command(words)?.envs(sandbox.variables.iter().cloned()).exec();
+    let error = exec_program(words, |command| command.envs(sandbox.variables.iter().cloned()));
     Err(not_started(&words[0], &error))
 }
 

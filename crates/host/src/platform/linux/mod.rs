@@ -5,16 +5,19 @@ mod waiting;
 
 use std::collections::BTreeSet;
 use std::ffi::CString;
+use std::fs::Metadata;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
 use std::{env, fs, io};
 
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, gettid};
-use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::fs::{AtFlags, CWD, StatVfsMountFlags, StatxFlags, statvfs, statx};
 
 use super::{Platform, ProcessMark};
 
@@ -52,6 +55,10 @@ impl Platform for Linux {
 
     fn spawn(&self, command: &mut Command) -> io::Result<Child> {
         command.spawn()
+    }
+
+    fn detach_guard(&self, command: &mut Command) {
+        command.process_group(0);
     }
 
     fn signal_at_end_of(&self, _parent: Pid, signal: Signal) -> io::Result<()> {
@@ -104,6 +111,17 @@ impl Platform for Linux {
             let _ = set.set(cpu);
         }
         let _ = sched_setaffinity(thread, &set);
+    }
+
+    fn birth_time(&self, path: &Path, file: &Metadata) -> Option<SystemTime> {
+        // The standard library calls `statx` only with glibc.
+        if cfg!(target_env = "gnu") {
+            return file.created().ok();
+        }
+        let flags = if file.is_symlink() { AtFlags::SYMLINK_NOFOLLOW } else { AtFlags::empty() };
+        let status = statx(CWD, path, flags, StatxFlags::BTIME).ok()?;
+        let time = Duration::new(status.stx_btime.tv_sec.try_into().ok()?, status.stx_btime.tv_nsec);
+        (status.stx_mask & StatxFlags::BTIME.bits() != 0).then(|| SystemTime::UNIX_EPOCH + time)
     }
 
     fn is_noexec(&self, directory: &Path) -> bool {

@@ -1,9 +1,10 @@
 //! Finds and kills the processes of a program without a subreaper.
 //!
 //! A process belongs to the program if it has the program's mark in its environment, or if its parent or a member of
-//! its group belongs to it. The program has a session of its own, so it cannot join a group of other processes.
+//! its group belongs to it. The guard has a session of its own, so the program cannot join a group of other processes.
 //!
-//! Deliberately missing: a daemon whose environment is cleared or hidden. Without `ps`, only the program's group ends.
+//! Deliberately missing: an orphan in another group whose environment is cleared, or hidden as that of Apple's programs
+//! is. `ps` does not tell a mark from an equal argument. Without `ps`, only the program's group ends.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
@@ -12,7 +13,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgrp};
 use serde::{Deserialize, Serialize};
 
 const VARIABLE: &str = "SPLITBRAIN_MARK";
@@ -40,9 +41,8 @@ impl ProcessMark {
         COMMON_PREFIX.get()
     }
 
-    /// Marks the process of a command, and makes it the leader of a new session and group.
+    /// Marks the process of a command.
     pub fn apply_to(&self, command: &mut Command) {
-        splitbrain_sys::start_new_session(command);
         command.env(VARIABLE, &self.0);
     }
 }
@@ -60,7 +60,10 @@ struct Listed {
 pub(super) fn kill_marked(mark: &ProcessMark, group: Option<Pid>) {
     let mut stopped = BTreeSet::from_iter(group);
     for _ in 0..MAX_SCANS {
-        let found = groups_of_program(&parse(&list_processes(), mark), stopped.clone());
+        let mut processes = parse(&list_processes(), mark);
+        // A program may join the group of its guard.
+        processes.retain(|process| process.group != getpgrp());
+        let found = groups_of_program(&processes, stopped.clone());
         if found == stopped {
             break;
         }

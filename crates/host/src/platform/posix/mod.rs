@@ -52,6 +52,10 @@ impl Platform for Posix {
         command.spawn()
     }
 
+    fn detach_guard(&self, command: &mut Command) {
+        splitbrain_sys::start_new_session(command);
+    }
+
     fn signal_at_end_of(&self, parent: Pid, signal: Signal) -> io::Result<()> {
         let watch = move || {
             // The caller reports a parent that is gone already.

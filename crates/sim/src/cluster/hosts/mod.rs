@@ -182,6 +182,11 @@ pub trait Spawner {
         Vec::new()
     }
 
+    /// Returns the cause and the remedy if only the host keeps programs from running under the supervisor.
+    fn missing_supervisor(&self) -> Option<String> {
+        None
+    }
+
     /// Returns whether nodes work in parallel with the master.
     fn runs_nodes_in_parallel(&self) -> bool {
         false

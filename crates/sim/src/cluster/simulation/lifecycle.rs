@@ -97,6 +97,21 @@ impl SimulatedCluster {
         self.nodes.get(name).map_or(Runtime::InMemory, |node| node.runtime).capabilities()
     }
 
+    /// Blames the host for an `attempt` on a node that would have run under the supervisor on another host.
+    ///
+    /// # Errors
+    /// This is such a node.
+    pub fn check_host_supervises(&self, name: NodeName, attempt: &str) -> Result<(), RunError> {
+        let Capabilities { node_protocol, supervisor, .. } = self.capabilities(name);
+        if !node_protocol
+            && !supervisor
+            && let Some(why) = self.spawner.missing_supervisor()
+        {
+            return Err(SystemError { attempt: attempt.to_owned(), source: std::io::Error::other(why) }.into());
+        }
+        Ok(())
+    }
+
     /// Returns whether a node is alive, and does not speak the node protocol.
     #[must_use]
     pub fn runs_foreign_program(&self, name: NodeName) -> bool {

@@ -251,6 +251,9 @@ impl Experiment {
     /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
     /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
     pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
+        if let CommandFailure::WritesNotReported(server) = failure {
+            self.cluster.check_host_supervises(*server, &format!("simulate the disk of {server}"))?;
+        }
         let kind = match failure {
             CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
                 if why.has_different_states() =>
