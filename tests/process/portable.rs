@@ -51,7 +51,7 @@ fn what_needs_linux_says_so_and_names_the_container() {
         ("--time auto", python(" threads=random\nnodes 1")),
         ("--time auto", python("\nnodes 1\n! crash n0")),
         ("--time auto", python("\nnodes 1\ndisk n0 full")),
-        ("crashes /dev/stdin", python("\nnodes 1\ncrash n0\nrestart n0")),
+        ("crashes /dev/stdin", python("\nnodes 1\nworkload durable\ncrash n0\nrestart n0")),
         ("explore --script /dev/stdin --faults power", python("\nnodes 1\nworkload echo")),
         ("explore --script /dev/stdin --faults survivable", python("\nnodes 1\nworkload echo")),
         ("--time auto", server("ip")),
