@@ -187,8 +187,8 @@ pub fn needs_linux(attempt: &str) -> SystemError {
 fn use_linux() -> String {
     let limit = if cfg!(target_arch = "x86_64") { "" } else { "; the supervisor also needs an x86-64 machine" };
     format!(
-        "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master help manual \
-         installation`{limit})"
+        "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see \
+         `master help manual installation`{limit})"
     )
 }
 
