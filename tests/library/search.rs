@@ -155,7 +155,7 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
 
 #[test]
 fn the_manual_names_every_fault_and_every_check_of_verify() {
-    let manual = include_str!("../../docs/library.md");
+    let manual = include_str!("../../docs/library-reference.md");
     let faults = ScheduleFault::ALL.iter().map(|fault| format!("`{fault:?}`"));
     let names = faults.chain(ScheduleCheck::ALL.iter().map(|check| format!("`{check:?}`")));
     assert_eq!(names.filter(|name| !manual.contains(name)).collect::<Vec<_>>(), [""; 0]);
