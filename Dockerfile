@@ -1,4 +1,4 @@
-# An image with splitbrain, Python and a C and C++ compiler. docs/installation.md says how to use it.
+# An image with splitbrain, Python and a C and C++ compiler. docs/reference/installation.md says how to use it.
 
 FROM rust:1.94-bookworm AS build
 WORKDIR /source

@@ -1,4 +1,4 @@
-"""A replicated key-value store in Python: a whole server of splitbrain's node protocol (docs/node-protocol.md).
+"""A replicated key-value store in Python: a whole server of splitbrain's node protocol (docs/reference/node-protocol.md).
 
 Put `run "python3 examples/register.py"` before `joinServer 0`. Every server takes writes, stamps them with its Lamport
 clock, and sends each once to the other servers; of two writes of a key the one with the greater stamp wins everywhere.

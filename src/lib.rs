@@ -18,8 +18,8 @@
 //!   the blocks.
 //! - [`base`]: names of nodes, virtual time, and random draws that are the same for the same seed.
 //!
-//! `docs/library.md` explains them with programs. Everything that is documented here keeps working in later versions. The
-//! crates `splitbrain-*` are its implementation, and may change: `docs/architecture.md` describes them.
+//! `docs/guides/library.md` explains them with programs. Everything that is documented here keeps working in later versions. The
+//! crates `splitbrain-*` are its implementation, and may change: `docs/explanation/architecture.md` describes them.
 
 mod library;
 
@@ -68,7 +68,7 @@ pub mod store {
     pub use splitbrain_core::store::{Canonical, LiteralError, LocatedLiteralError, Operation, Value};
 }
 
-/// The messages of the node protocol, which `docs/node-protocol.md` describes. Requests and `init` are Maelstrom's.
+/// The messages of the node protocol, which `docs/reference/node-protocol.md` describes. Requests and `init` are Maelstrom's.
 pub mod wire {
     #[doc(inline)]
     pub use splitbrain_core::wire::{
@@ -77,11 +77,11 @@ pub mod wire {
     };
 }
 
-/// Runs the examples of `docs/library.md` as documentation tests, also as each release had them, because programs that
+/// Runs the examples of `docs/guides/library.md` as documentation tests, also as each release had them, because programs that
 /// users wrote after those pages must keep working. See `tests/library/released.rs`.
 #[cfg(doctest)]
 mod library_pages {
-    #[doc = include_str!("../docs/library.md")]
+    #[doc = include_str!("../docs/guides/library.md")]
     struct Current;
     #[doc = include_str!("../tests/library_08d5ad4.md")]
     struct Release08d5ad4;

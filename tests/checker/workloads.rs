@@ -284,7 +284,7 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 #[test]
 #[ignore = "slow"]
 fn the_page_shows_a_failing_run() {
-    let page = Page(include_str!("../../docs/your-own-nodes.md"));
+    let page = Page(include_str!("../../docs/tutorials/your-own-nodes.md"));
     let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
     let session = page.block("console", "./broadcast.py");
     let (command, shown) = session.split_once('\n').expect("a command");
@@ -312,7 +312,7 @@ fn the_page_shows_a_failing_run() {
 #[test]
 #[ignore = "slow"]
 fn the_page_has_the_server_in_other_languages() {
-    let page = Page(include_str!("../../docs/your-own-nodes.md"));
+    let page = Page(include_str!("../../docs/tutorials/your-own-nodes.md"));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("broadcast.js");
     fs::write(&path, page.block("javascript", "^#!")).unwrap();

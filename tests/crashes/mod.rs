@@ -10,7 +10,7 @@ use test_needs::needs;
 use crate::support::binary::{golden, master_in};
 use crate::support::manual::Page;
 
-const PAGE: Page<'_> = Page(include_str!("../../docs/crash-points.md"));
+const PAGE: Page<'_> = Page(include_str!("../../docs/guides/crash-points.md"));
 const START: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 /// Two disk calls.
 const LOAD: &str = "exec s1 \"sh -c 'echo a > {data}/1.log'\"\n";

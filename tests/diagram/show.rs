@@ -359,7 +359,7 @@ fn the_problems_of_workloads_name_their_operations() {
     assert_output!(verdicts.join("\n"));
 }
 
-/// The SVG diagram in `docs/show.md` is what the command draws.
+/// The SVG diagram in `docs/guides/show.md` is what the command draws.
 #[test]
 fn the_svg_diagram_of_the_manual() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -137,7 +137,7 @@ fn planted_bugs_are_found() {
 /// A known limit of the search is no failure, but users must be told of it.
 #[test]
 fn the_manual_lists_the_bugs_that_the_search_misses() {
-    let page = include_str!("../../docs/exploring.md");
+    let page = include_str!("../../docs/guides/exploring.md");
     let (_, list) = page.split_once("Known to be missed").expect("the manual has the list");
     let list = list.split("\n\n").next().expect("a paragraph");
     let listed: Vec<_> = BUGS.iter().map(|bug| bug.name).filter(|name| list.contains(&format!("`{name}`"))).collect();
@@ -536,7 +536,7 @@ fn what_cannot_be_explored() {
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
 fn one_task_of_the_recipe_for_slurm_can_be_done_again() {
-    let recipe = Page(include_str!("../../docs/campaigns.md")).block("bash", "#SBATCH --array");
+    let recipe = Page(include_str!("../../docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
     let folder = tempfile::tempdir().expect("a folder");
     fs::create_dir(folder.path().join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");

@@ -1,4 +1,4 @@
-//! Tests programs that speak the node protocol of `docs/node-protocol.md`, and are run with `run "COMMAND"`.
+//! Tests programs that speak the node protocol of `docs/reference/node-protocol.md`, and are run with `run "COMMAND"`.
 //!
 //! The programs are shell scripts in `tests/nodes`. Most run the included server with one thing changed. What they need
 //! besides (`sh`, `sed -u`, `/proc`) is on every Linux. Only the tests of `examples/register.py` need Python, and pass
@@ -581,7 +581,7 @@ fn a_node_gets_every_signal_that_it_may_want_to_catch() {
 #[needs(linux)]
 #[test]
 fn a_node_gets_the_documented_environment_and_nothing_else() {
-    let page = read("docs/node-protocol.md");
+    let page = read("docs/reference/node-protocol.md");
     let (_, list) =
         page.split_once("where programs are:").expect("a list of the variables that say where programs are");
     let (list, _) = list.split_once(". ").expect("its end");
@@ -672,7 +672,7 @@ fn a_program_is_told_which_server_it_is() {
 /// The example in the documentation is compared with the lines that are really exchanged.
 #[test]
 fn the_documentation_shows_what_really_is_on_the_pipes() {
-    let documentation = read("docs/node-protocol.md");
+    let documentation = read("docs/reference/node-protocol.md");
     let page = Page(&documentation);
     let (script, lines) = (page.block("text", "^joinServer"), page.block("text", "^> {"));
     let folder = tempfile::tempdir().expect("a folder");
@@ -688,7 +688,7 @@ fn the_documentation_shows_what_really_is_on_the_pipes() {
 #[needs(python3)]
 #[test]
 fn the_documentation_begins_with_a_server_that_works() {
-    let documentation = read("docs/node-protocol.md");
+    let documentation = read("docs/reference/node-protocol.md");
     let server = Page(&documentation).block("python", "def send");
     let folder = tempfile::tempdir().expect("a folder");
     let program = folder.path().join("server.py");

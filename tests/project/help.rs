@@ -11,6 +11,8 @@ use splitbrain_script::Topic;
 use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
+use crate::support::manual::manual_pages;
+
 const PROGRAMS: [(&str, &str); 3] = [
     ("master", env!("CARGO_BIN_EXE_master")),
     ("server", env!("CARGO_BIN_EXE_server")),
@@ -95,8 +97,9 @@ fn help_and_messages() -> Vec<String> {
 
 #[test]
 fn help_and_messages_name_no_file_of_the_repository() {
-    let sample = "(docs/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
-    assert_eq!(paths_of_the_repository(sample), ["docs/ci.md", "scripts/failover.yaml", "examples/x.py"]);
+    let sample =
+        "(docs/guides/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
+    assert_eq!(paths_of_the_repository(sample), ["docs/guides/ci.md", "scripts/failover.yaml", "examples/x.py"]);
     // This text is frozen: it is in the golden files of users.
     let is_frozen = |text: &String| text.contains("also when it starts (docs/library.md)");
     for text in help_and_messages().iter().filter(|text| !is_frozen(text)) {
@@ -118,8 +121,7 @@ fn every_page_that_help_or_a_message_names_is_embedded() {
 #[test]
 fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() {
     let contents = help(&["help", "manual"]);
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs")).unwrap() {
-        let path = entry.unwrap().path();
+    for path in manual_pages() {
         let file = path.file_name().unwrap().to_str().unwrap();
         let is_embedded = |name: &&str| !["architecture", "cli", "commands", "performance"].contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
@@ -134,7 +136,7 @@ fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() 
 #[test]
 fn links_of_the_manual_and_nested_subcommands_are_help_topics() {
     for (typed, same) in [
-        ("help manual scripts.md#output", "help manual scripts"),
+        ("help manual ../reference/scripts.md#output", "help manual scripts"),
         ("help manual cli.md#master-test", "help"),
         ("help manual commands.md", "help commands"),
         ("help faults", "help manual faults"),
@@ -236,15 +238,15 @@ fn the_clock_of_a_node() {
     insta::assert_snapshot!(help(&["help", "commands", "clock"]));
 }
 
-/// Every fault of `disk` and `clock` has an explanation in `docs/faults.md`.
+/// Every fault of `disk` and `clock` has an explanation in `docs/reference/faults.md`.
 #[test]
 fn every_fault_is_explained_in_the_page_about_faults() {
-    let page = include_str!("../../docs/faults.md");
+    let page = include_str!("../../docs/reference/faults.md");
     let disk = TABLE.find("disk").expect("a command");
     let choices: Vec<_> = disk.parameters.iter().flat_map(|parameter| &parameter.choices).collect();
     assert!(choices.len() >= 7);
     for choice in choices {
-        assert!(page.contains(&format!("\n- `{choice}`: ")), "docs/faults.md does not explain `{choice}`");
+        assert!(page.contains(&format!("\n- `{choice}`: ")), "docs/reference/faults.md does not explain `{choice}`");
     }
     for change in ["rate FACTOR", "jump OFFSET"] {
         assert!(page.contains(&format!("\n- `clock NODE {change}`: ")), "{change}");
@@ -256,8 +258,8 @@ fn every_fault_is_explained_in_the_page_about_faults() {
 
 #[test]
 fn every_script_in_the_page_about_faults_is_there() {
-    let page = include_str!("../../docs/faults.md");
-    let scripts: Vec<_> = page.split("](../").skip(1).filter_map(|rest| rest.split(')').next()).collect();
+    let page = include_str!("../../docs/reference/faults.md");
+    let scripts: Vec<_> = page.split("](../../").skip(1).filter_map(|rest| rest.split(')').next()).collect();
     assert!(scripts.len() > 15, "{scripts:?}");
     for script in scripts {
         assert!(Path::new(env!("CARGO_MANIFEST_DIR")).join(script).is_file(), "{script}");

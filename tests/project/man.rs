@@ -46,7 +46,7 @@ fn each_section_of_the_options_reference_has_a_page() {
     let directory = tempdir().unwrap();
     let pages = directory.path().join("share/man/man1");
     assert_eq!(man(&pages), (0, String::new()));
-    let commands = include_str!("../../docs/cli.md").lines().filter_map(|line| line.strip_prefix("## "));
+    let commands = include_str!("../../docs/reference/cli.md").lines().filter_map(|line| line.strip_prefix("## "));
     let names = commands.map(|command| command.trim_matches('`').replace(' ', "-"));
     let mut expected: Vec<_> = names.chain(["master-commands".to_owned()]).map(|name| name + ".1").collect();
     expected.sort();

@@ -4,5 +4,6 @@ mod architecture;
 mod golden;
 mod help;
 mod man;
+mod manual;
 mod readme;
 mod reference;

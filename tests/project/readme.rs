@@ -1,4 +1,4 @@
-//! Runs the commands of the README, and compares its figures with `docs/performance.md`.
+//! Runs the commands of the README, and compares its figures with `docs/reference/performance.md`.
 
 use std::fs;
 use std::path::Path;
@@ -80,9 +80,9 @@ fn the_figures_are_those_of_the_performance_page() {
         words.map(|word| word.trim_matches(',')).filter(|word| !word.is_empty()).collect::<Vec<_>>()
     };
     let section = README.split("\n## ").find(|section| section.starts_with("Performance")).unwrap();
-    let (claimed, measured) = (numbers(section), numbers(include_str!("../../docs/performance.md")));
+    let (claimed, measured) = (numbers(section), numbers(include_str!("../../docs/reference/performance.md")));
     assert!(!claimed.is_empty());
     for figure in claimed {
-        assert!(measured.contains(&figure), "{figure} is not in docs/performance.md");
+        assert!(measured.contains(&figure), "{figure} is not in docs/reference/performance.md");
     }
 }

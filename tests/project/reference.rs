@@ -1,4 +1,4 @@
-//! Generates `docs/cli.md` from the help of the programs and `docs/commands.md` from the table of commands, and parses
+//! Generates `docs/reference/cli.md` from the help of the programs and `docs/reference/commands.md` from the table of commands, and parses
 //! the examples of the commands.
 
 use std::process::Command;
@@ -45,7 +45,7 @@ fn generated_options_are_current() {
     assert_eq!(texts, on_terminal("200"));
     let links: Vec<_> = texts.iter().map(|(name, _)| link(name)).collect();
     let sections: Vec<_> = texts.iter().map(|(name, help)| format!("## `{name}`\n\n```text\n{help}```\n")).collect();
-    assert_current("docs/cli.md", &format!("{}\n\n{}", links.join(",\n"), sections.join("\n")));
+    assert_current("docs/reference/cli.md", &format!("{}\n\n{}", links.join(",\n"), sections.join("\n")));
 }
 
 fn in_code(words: &[&str]) -> String {
@@ -105,7 +105,7 @@ fn commands_page() -> String {
 
 #[test]
 fn generated_commands_are_current() {
-    assert_current("docs/commands.md", &commands_page());
+    assert_current("docs/reference/commands.md", &commands_page());
 }
 
 /// Returns a script as its canonical lines.

@@ -1,5 +1,5 @@
 //! Tests `master compare` with the real program: its figures for small scripts that are counted by hand, its exit
-//! codes, and its messages about scripts that cannot be compared. `docs/comparing.md` explains the figures.
+//! codes, and its messages about scripts that cannot be compared. `docs/guides/comparing.md` explains the figures.
 
 mod accounts;
 
@@ -53,7 +53,7 @@ fn a_small_script_under_consensus() {
 /// isolated from 0.305 on. s2 leads from 1.202 on, so that the second put takes from 0.305 to 1.205.
 #[test]
 fn the_page_shows_what_is_printed() {
-    let page = include_str!("../../docs/comparing.md");
+    let page = include_str!("../../docs/guides/comparing.md");
     let script = Page(page).block("", "isolate s3");
     let said = compared(&["--protocols", "multi-paxos,gossip"], script);
     let table = said.split("stdout:\n").nth(1).expect("a table");
@@ -66,7 +66,7 @@ fn the_page_shows_what_is_printed() {
 /// the start. With Raft nobody leads before `heal` at 6.0075, and s5, which has all entries, leads 0.08 s later.
 #[test]
 fn the_page_of_stores_shows_what_a_constrained_election_costs() {
-    let page = include_str!("../../docs/stores.md");
+    let page = include_str!("../../docs/explanation/stores.md");
     let said = compared(&["scripts/consensus/constrained-election.txt"], "");
     let figures = figure(&said, "time without a leader");
     let [multi_paxos, raft] = figures.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{figures}") };

@@ -1,5 +1,5 @@
 //! Tests programs that communicate over TCP or UDP, each in a network of its own. The programs and scripts are those of
-//! `docs/any-program.md`.
+//! `docs/guides/any-program.md`.
 
 use std::fs;
 use std::io::Write as _;
@@ -18,7 +18,7 @@ use crate::support::ports::Ports;
 use crate::support::python::python_interpreter;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
-const PAGE: Page<'_> = Page(include_str!("../../docs/any-program.md"));
+const PAGE: Page<'_> = Page(include_str!("../../docs/guides/any-program.md"));
 
 /// Returns a folder with the server of the documentation.
 fn folder() -> TempDir {

@@ -1,5 +1,15 @@
 //! Finds the code blocks of the manual by their content, so that a page can be rearranged without breaking a test.
 
+use std::path::{Path, PathBuf};
+
+use crate::support::files::files_below;
+
+/// Returns the pages in the four parts of the manual.
+pub fn manual_pages() -> Vec<PathBuf> {
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
+    files_below(&docs).into_iter().filter(|page| page.iter().count() == 2).map(|page| docs.join(page)).collect()
+}
+
 /// The Markdown text of a page or of a section.
 #[derive(Clone, Copy)]
 pub struct Page<'a>(pub &'a str);

@@ -11,7 +11,7 @@ use crate::support::files::files_below;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
-/// A row of the table of restarts in `docs/standalone.md`, with a command line that makes its change. The cluster was
+/// A row of the table of restarts in `docs/reference/standalone.md`, with a command line that makes its change. The cluster was
 /// started with `{id} --port {port} --protocol {protocol}`.
 enum Change {
     /// All servers restart with these arguments, and keep the data. Clients get the second arguments.
@@ -139,7 +139,7 @@ fn file_states(directory: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
 
 #[test]
 fn every_option_has_a_documented_and_tested_result() {
-    let manual = include_str!("../../docs/standalone.md");
+    let manual = include_str!("../../docs/reference/standalone.md");
     let table = manual.lines().skip_while(|line| !line.starts_with("| changed at a restart |")).skip(2);
     let cells = |row: &'static str| row.split('|').map(str::trim).skip(1);
     let rows = table.take_while(|line| line.starts_with('|')).map(|row| cells(row).take(2).collect::<Vec<_>>());

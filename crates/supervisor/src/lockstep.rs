@@ -1,4 +1,4 @@
-//! Speaks the node protocol on behalf of the program, as `docs/node-protocol.md` defines it.
+//! Speaks the node protocol on behalf of the program, as `docs/reference/node-protocol.md` defines it.
 
 use std::io::{self, BufRead as _, Write as _};
 use std::os::fd::AsFd as _;

@@ -180,7 +180,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         body.lines().filter(|it| !it.contains("//")).filter_map(|it| it.trim().strip_suffix(',')).collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {
-        assert!(include_str!("../../../docs/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
+        assert!(include_str!("../../../docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
     }
     // The first three have tests below. The others have no checks.
     let others = ["compare", "maelstrom", "check", "replay", "fmt", "history", "help", "doctor", "completions", "man"];

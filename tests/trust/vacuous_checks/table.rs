@@ -1,4 +1,4 @@
-//! Runs each row of the table "Checks without evidence" in `docs/checking.md`.
+//! Runs each row of the table "Checks without evidence" in `docs/reference/checking.md`.
 
 use test_needs::needs;
 
@@ -161,7 +161,7 @@ fn the_manual_has_these_rows() {
     let line = |(check, case, _, _, code, says): &Row| format!("| {check} | {case} | {code} | {says} |\n");
     let table: String = ROWS.iter().map(line).collect();
     assert!(
-        include_str!("../../../docs/checking.md").contains(&format!("|---|\n{table}\n")),
+        include_str!("../../../docs/reference/checking.md").contains(&format!("|---|\n{table}\n")),
         "it should have:\n{table}"
     );
 }

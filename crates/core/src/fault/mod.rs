@@ -11,7 +11,7 @@
 //! 3. If the fault changes the files of a node, add that to `disk_fault` in `cluster/replay.rs`, which repeats it from
 //!    saved traces.
 //! 4. Add the fault to its command in `experiment/commands/`, which the compiler does not name either, and add a script
-//!    that shows it to `scripts/`. `CONTRIBUTING.md` says how to renew the generated table of `docs/faults.md`.
+//!    that shows it to `scripts/`. `CONTRIBUTING.md` says how to renew the generated table of `docs/reference/faults.md`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
 //! functions of `SimulatedCluster` in splitbrain-sim.

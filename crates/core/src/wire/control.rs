@@ -178,7 +178,7 @@ pub enum Consistency {
     Consensus,
 }
 
-/// The version of lockstep that `docs/node-protocol.md` describes.
+/// The version of lockstep that `docs/reference/node-protocol.md` describes.
 pub const LOCKSTEP: u32 = 1;
 
 /// The answer `init_ok`: the node is ready, and says whether it accepts lockstep.

@@ -1,6 +1,6 @@
 //! The node protocol: the lines between the master and its nodes, each with one JSON object.
 //!
-//! `docs/node-protocol.md` describes the protocol for authors of nodes in other languages; the types here describe it
+//! `docs/reference/node-protocol.md` describes the protocol for authors of nodes in other languages; the types here describe it
 //! for splitbrain's own nodes. The envelope, `init` and the lin-kv requests are Maelstrom's.
 //!
 //! Deliberately missing: the messages between nodes of one protocol, which that protocol defines, and any I/O.
