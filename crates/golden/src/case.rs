@@ -146,7 +146,7 @@ pub(super) fn has_network(script: &Path) -> bool {
     })
 }
 
-fn has_command(script: &Path, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
+pub(super) fn has_command(script: &Path, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
     let holds = |statement: &Statement| statement.and_nested().any(|statement| is_sought(statement.command));
     statements(script).is_some_and(|statements| statements.iter().any(holds))
 }
