@@ -84,7 +84,7 @@ fn what_names_no_script_is_a_mistake() {
         (&["scripts/b.txt"][..], "scripts/b.txt: no such file or directory"),
         (&["scripts/empty"], "scripts/empty: no scripts found; script names must end in .txt, .yaml or .yml"),
         (&["scripts/empty/note.md"], "scripts/empty/note.md: no scripts found"),
-        (&["elsewhere/b.txt"], "elsewhere/b.txt is outside the scripts directory (scripts)"),
+        (&["elsewhere"], "elsewhere is outside the scripts directory (scripts)"),
         (&["--filter", "nothing", "--filter", "x."], "no script has `nothing` or `x.` in its path"),
         (&["--scripts", "nowhere"], "nowhere: no such directory"),
         (&["--scripts", "scripts/empty"], "scripts/empty: no scripts found"),

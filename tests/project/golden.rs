@@ -39,6 +39,8 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
         program: PathBuf::from(env!("CARGO_BIN_EXE_master")),
         jobs: thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         repeat: NonZeroU32::MIN,
+        seeds: None,
+        fails_fast: false,
         mode: if accept { Mode::accept().unwrap_or_else(|in_ci| panic!("{in_ci}")) } else { Mode::Compare },
         // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
         earlier_rules: EarlierRules::Refused,
@@ -48,7 +50,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     };
     let text = Memory::default();
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone()), usize::MAX))]);
-    let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
+    let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports, None).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
 }
 

@@ -31,7 +31,7 @@ fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     let help =
         |option| String::from_utf8(Command::new(program).args(words).arg(option).output().unwrap().stdout).unwrap();
     let mut texts = vec![help("-h"), help("--help")];
-    let listed = texts[0].lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let listed = texts[1].lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let names = names.filter(|name| !["", "help"].contains(name));
     let more: Vec<_> = names.flat_map(|name| help_with_subcommands(program, &[words, &[name]].concat())).collect();
@@ -54,6 +54,17 @@ fn all_help_fits_80_columns() {
     for text in ALL_HELP.iter() {
         assert!(!text.is_empty());
         assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{text}");
+    }
+}
+
+#[test]
+fn short_help_fits_a_screen_and_names_every_option() {
+    for pair in help_with_subcommands(env!("CARGO_BIN_EXE_master"), &[]).chunks(2) {
+        let (short, long) = (&pair[0], &pair[1]);
+        assert!(short.lines().count() < 24 && !short.contains("\n\n\n"), "{short}");
+        for option in long.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next()) {
+            assert!(short.contains(&format!("--{option}")), "--{option} is missing in {short}");
+        }
     }
 }
 

@@ -5,14 +5,15 @@ use std::process::ExitStatus;
 use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::Revision;
-use splitbrain_host::children::end_in_words;
+use splitbrain_host::children::{ChildProcesses, end_in_words};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
 
-use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
-use crate::comparison::{self, accepted, compare, expect_own, kind_of};
+use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_command, has_network, runs_program};
+use crate::comparison::{self, accepted, compare, compare_transcript, expect_own, kind_of};
 use crate::discovery::ScriptSelection;
 use crate::divergence::{Divergence, RunPair};
 use crate::earlier_rules::{ComparedRun, EarlierRules};
@@ -21,9 +22,11 @@ use crate::folder::{LockedGolden, golden_files, interrupted, remove};
 use crate::header::GoldenKind;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
-use crate::run::{GoldenFiles, RunResult, RunStarter, Suite};
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault, GoldenFiles};
+use crate::outside::{SCRIPTS, SNAPSHOTS, is_outside};
+use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
+use crate::skipping::SkipComment;
 use crate::variation::variations;
 use crate::wall_time::WallTime;
 
@@ -37,6 +40,8 @@ pub(super) struct CaseRunner<'a> {
     pub(super) kept: Option<&'a KeptRecords>,
     /// Draws the pages of runs that did not pass, if a report needs them.
     pub(super) pages: Option<&'a PageDrawer>,
+    /// Whether outcomes must carry the output that a review may accept.
+    pub(super) is_reviewed: bool,
     /// The channel to the thread that reports.
     pub(super) worker: &'a Worker<'a, Case, Progress>,
 }
@@ -75,8 +80,18 @@ impl CaseRunner<'_> {
             notice: None,
             accept: None,
             repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
+            skipped: None,
+            proposed: None,
         };
-        match self.run_and_compare(&mut outcome) {
+        match SkipComment::of(&case.script) {
+            SkipComment::Reason(reason) => {
+                return CaseOutcome { status: CaseStatus::Skipped, skipped: Some(reason), ..outcome };
+            }
+            SkipComment::NearMiss(notice) => outcome.add_notice(&notice),
+            SkipComment::Absent => {}
+        }
+        let records = self.run_and_compare(&mut outcome);
+        match records.and_then(|records| Ok(self.try_seeds(&mut outcome)?.unwrap_or(records))) {
             Ok(records) if !self.starter.processes.is_shutting_down() => {
                 self.add_evidence(&mut outcome, position, &records);
             }
@@ -157,10 +172,7 @@ impl CaseRunner<'_> {
                 outcome.status = CaseStatus::Undecided;
             }
         }
-        if outcome.status == CaseStatus::Passed
-            && self.suite.mode != Mode::Compare
-            && self.suite.new_goldens.is_some_and(|kind| kind != outcome.golden)
-        {
+        if outcome.status == CaseStatus::Passed && self.suite.new_goldens.is_some_and(|kind| kind != outcome.golden) {
             let path = outcome.case.golden.join(TRANSCRIPT);
             outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
         }
@@ -180,7 +192,35 @@ impl CaseRunner<'_> {
             outcome.evidence.new_types = first.sent.and_then(|sent| explain_count(difference, &sent));
         }
         outcome.evidence.moment = moment_of_difference(outcome, &files);
+        if self.is_reviewed && outcome.status.is_failure() && outcome.accept.is_some() {
+            outcome.proposed = Some(files);
+        }
         Ok(CaseRecords { first: first.record, differing, is_about_repeated: false })
+    }
+
+    /// Runs a case that has passed with each further seed, and returns the record of the first run that does not pass.
+    /// Golden files are not compared, because they show the script's own seed.
+    fn try_seeds(&self, outcome: &mut CaseOutcome) -> Result<Option<CaseRecords>, SystemError> {
+        let (Some(seeds), CaseStatus::Passed) = (self.suite.seeds.clone(), outcome.status) else { return Ok(None) };
+        if !has_command(&outcome.case.script, |one| (one.is_check || one.must_succeed) && one.name != "snapshot") {
+            outcome.add_notice("--seeds compares no golden files, and this script has no other check; add an `expect`");
+        }
+        for seed in seeds.take_while(|_| !self.starter.processes.is_shutting_down()) {
+            let run = self.run_with_seed(outcome, Revision::Latest, Some(seed))?;
+            if !run.end.success() {
+                outcome.add_notice(&format!("passes with its own seed, but not with seed {seed}"));
+                let repeat = ShellCommand::new("master -v").option("--seed", seed.to_string());
+                outcome.repeat = self.with_case(repeat, &outcome.case).to_string();
+                outcome.stderr = stderr_of_script(&run);
+                outcome.findings.extend(problem_of_end(&outcome.case.script, run.end));
+                (outcome.status, outcome.end, outcome.run) = (CaseStatus::of_end(run.end), Some(run.end), run.outcome);
+                return Ok(Some(CaseRecords { first: run.record, differing: None, is_about_repeated: false }));
+            }
+            if let (Some(first), Some(other)) = (&mut outcome.run, run.outcome) {
+                add_gaps_of_seed(&mut first.gaps, other.gaps, seed);
+            }
+        }
+        Ok(None)
     }
 
     /// Lets the case pass with a notice if it passes under an earlier revision. Otherwise the outcome stays that of the
@@ -223,8 +263,9 @@ impl CaseRunner<'_> {
         outcome.golden = match (&golden, self.suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
-            // A script that prints nothing and has checks of its own needs no golden file: the checks decide.
-            (None, None) if self.suite.mode == Mode::Compare && needs_none() => {
+            // A script that prints nothing and has checks of its own needs no golden file: the checks decide. One
+            // outside the scripts directory does, or forgetting --scripts would let it pass without its golden files.
+            (None, None) if self.suite.mode == Mode::Compare && needs_none() && !is_outside(&outcome.case) => {
                 outcome.golden = GoldenKind::Expectations;
                 return Ok(files);
             }
@@ -245,7 +286,16 @@ impl CaseRunner<'_> {
     }
 
     fn run_once(&self, outcome: &mut CaseOutcome, revision: Revision) -> Result<RunResult, SystemError> {
-        let run = self.starter.run(&outcome.case, revision, self.temporary)?;
+        self.run_with_seed(outcome, revision, None)
+    }
+
+    fn run_with_seed(
+        &self,
+        outcome: &mut CaseOutcome,
+        revision: Revision,
+        seed: Option<u64>,
+    ) -> Result<RunResult, SystemError> {
+        let run = self.starter.run(&outcome.case, revision, seed, self.temporary)?;
         outcome.wall += run.wall_time;
         for warning in saved_files(run.record.path()).lines() {
             outcome.add_notice(warning);
@@ -302,45 +352,12 @@ impl CaseRunner<'_> {
         Ok(())
     }
 
-    /// Writes and removes golden files until they match the output of this run.
+    /// Accepts the output of this run.
     fn accept(&self, outcome: &mut CaseOutcome, findings: &[Finding], files: &GoldenFiles) -> Result<(), SystemError> {
         if outcome.unanswered().is_some() {
             self.tell_of_unanswered(outcome)?;
         }
-        let folder = LockedGolden::acquire(&outcome.case.golden, &self.starter.processes)?;
-        outcome.status = CaseStatus::Accepted;
-        for Finding { path, what } in findings {
-            let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");
-            let what = match files.get(name) {
-                // The script no longer makes this snapshot.
-                None => match expect_own(name, &read(path)?.unwrap_or_default()) {
-                    Ok(()) => {
-                        remove(path)?;
-                        FindingKind::Removed
-                    }
-                    Err(fault) => {
-                        outcome.status = CaseStatus::Differs;
-                        FindingKind::Fault(fault)
-                    }
-                },
-                Some(bytes) => match accepted(name, read(path)?.as_deref(), text(bytes).expect("it was compared")) {
-                    Ok(text) => {
-                        folder.write(name, &text)?;
-                        FindingKind::Written
-                    }
-                    Err(fault) => {
-                        outcome.status = CaseStatus::Differs;
-                        // The fault is reported below, so that only a difference must be added here.
-                        if !matches!(what, FindingKind::Fault(_)) {
-                            outcome.findings.push(Finding { path: path.clone(), what: what.clone() });
-                        }
-                        FindingKind::Fault(fault)
-                    }
-                },
-            };
-            outcome.findings.push(Finding { path: path.clone(), what });
-        }
-        Ok(())
+        write_goldens(outcome, findings, files, &self.starter.processes)
     }
 
     /// Tells the user that golden files are about to be accepted from a run with unanswered operations. Fails if the
@@ -376,10 +393,58 @@ impl CaseRunner<'_> {
     }
 }
 
-/// The default directory of scripts, and the name of the option that changes it.
-pub const SCRIPTS: &str = "scripts";
-/// The default directory of golden files, and the name of the option that changes it.
-pub const SNAPSHOTS: &str = "snapshots";
+/// Writes and removes golden files until they match `files`, the output in which `findings` were made.
+pub(super) fn write_goldens(
+    outcome: &mut CaseOutcome,
+    findings: &[Finding],
+    files: &GoldenFiles,
+    processes: &ChildProcesses,
+) -> Result<(), SystemError> {
+    let folder = LockedGolden::acquire(&outcome.case.golden, processes)?;
+    outcome.status = CaseStatus::Accepted;
+    for Finding { path, what } in findings {
+        let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");
+        let what = match files.get(name) {
+            // The script no longer makes this snapshot.
+            None => match expect_own(name, &read(path)?.unwrap_or_default()) {
+                Ok(()) => {
+                    remove(path)?;
+                    FindingKind::Removed
+                }
+                Err(fault) => {
+                    outcome.status = CaseStatus::Differs;
+                    FindingKind::Fault(fault)
+                }
+            },
+            Some(bytes) => match accepted(name, read(path)?.as_deref(), text(bytes).expect("it was compared")) {
+                Ok(text) => {
+                    folder.write(name, &text)?;
+                    FindingKind::Written
+                }
+                Err(fault) => {
+                    outcome.status = CaseStatus::Differs;
+                    // The fault is reported below, so that only a difference must be added here.
+                    if !matches!(what, FindingKind::Fault(_)) {
+                        outcome.findings.push(Finding { path: path.clone(), what: what.clone() });
+                    }
+                    FindingKind::Fault(fault)
+                }
+            },
+        };
+        outcome.findings.push(Finding { path: path.clone(), what });
+    }
+    Ok(())
+}
+
+/// Adds the warnings of a run with another seed, unless their lines have such a warning already.
+fn add_gaps_of_seed(known: &mut Vec<Gap>, gaps: Vec<Gap>, seed: u64) {
+    for mut gap in gaps {
+        if !known.iter().any(|other| (other.kind, other.line) == (gap.kind, gap.line)) {
+            gap.message = format!("with seed {seed}, {}", gap.message);
+            known.push(gap);
+        }
+    }
+}
 
 /// Returns a fault if the golden file holds nothing of the run, and the script checks nothing itself.
 fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Finding]) -> Option<GoldenFault> {
@@ -442,6 +507,7 @@ fn findings(case: &Case, files: &GoldenFiles) -> Result<Vec<Finding>, SystemErro
     let (transcript, snapshots): (Vec<_>, Vec<_>) = files.iter().partition(|(name, _)| *name == TRANSCRIPT);
     for (name, bytes) in transcript.into_iter().chain(snapshots) {
         let path = case.golden.join(name);
+        let compare = if name == TRANSCRIPT { compare_transcript } else { compare };
         match text(bytes) {
             Ok(found) => findings.extend(compare(read(&path)?.as_deref(), found).map(|what| Finding { path, what })),
             Err(reason) => findings.push(problem(&path, reason.to_owned())),

@@ -22,7 +22,7 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
         return None;
     }
     let told = cause_from_run(outcome).map(|cause| cause.text);
-    let cause = told.or_else(|| outcome.findings.first().map(cause_of_finding))?;
+    let cause = told.or_else(|| outcome.findings_state_first().into_iter().next().map(cause_of_finding))?;
     match (&outcome.evidence.divergence, outcome.status) {
         (Some(divergence), CaseStatus::NotDeterministic) => Some(format!("{cause}; {}", divergence.summary)),
         _ => Some(cause),
@@ -32,10 +32,10 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
 /// Returns why a case did not pass, in several lines, the cause first. If the run itself names the cause, the
 /// differences of its transcript are left out, because they contain the same.
 pub(super) fn explanation(outcome: &CaseOutcome) -> String {
-    let CaseOutcome { findings, stderr, .. } = outcome;
+    let (findings, stderr) = (outcome.findings_state_first(), &outcome.stderr);
     let told = cause_from_run(outcome);
     let is_new = |finding: &&Finding| told.is_none() || finding.what.difference().is_none();
-    let found: String = findings.iter().filter(is_new).map(in_lines).collect();
+    let found: String = findings.into_iter().filter(is_new).map(in_lines).collect();
     let found = found + &outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
     match &told {
         Some(cause) => with_cause_first(stderr, cause) + &found,
@@ -46,7 +46,7 @@ pub(super) fn explanation(outcome: &CaseOutcome) -> String {
 /// Formats a finding with its path and the lines that differ.
 fn in_lines(Finding { path, what }: &Finding) -> String {
     let place = what.line().map(|line| format!(":{line}")).unwrap_or_default();
-    let difference = what.difference().map(ToString::to_string).unwrap_or_default();
+    let difference = what.difference().map(TextDiff::shown).unwrap_or_default();
     format!("{}{place}: {}\n{difference}", path.display(), what.sentence())
 }
 

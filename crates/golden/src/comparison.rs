@@ -11,6 +11,7 @@ use crate::difference::TextDiff;
 use crate::header::{GoldenKind, Header};
 use crate::holes;
 use crate::outcome::{FindingKind, GoldenFault};
+use crate::time_shift::folded_rows;
 
 /// The beginnings of the conflict markers of version control. The marker in the middle is a whole line.
 const CONFLICT_MARKERS: [&str; 2] = ["<<<<<<< ", ">>>>>>> "];
@@ -64,6 +65,18 @@ pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<FindingKind>
         Ok(Some(difference)) => Some(fault.map_or(FindingKind::Differs(difference), FindingKind::Fault)),
         Ok(None) => has_crlf.then_some(FindingKind::Fault(GoldenFault::LineEnds)),
     }
+}
+
+/// Compares as [`compare`] does. If the golden file is a whole transcript, its diff folds lines that only moved in time.
+pub(super) fn compare_transcript(golden: Option<&[u8]>, found: &str) -> Option<FindingKind> {
+    let mut finding = compare(golden, found)?;
+    if let FindingKind::Differs(difference) = &mut finding
+        && let Some(Ok((text, _))) = golden.map(text_of)
+        && Header::of(&text).text.is_empty()
+    {
+        difference.folded = folded_rows(&text, found);
+    }
+    Some(finding)
 }
 
 /// Returns the new content of an accepted golden file. Lines with holes stay if they match.

@@ -69,6 +69,8 @@ pub struct TextDiff {
     pub hunks: Vec<Hunk>,
     /// How many further lines of the difference are not shown.
     pub more: usize,
+    /// The rows for people, if lines that only moved in time are folded in them.
+    pub folded: Option<Vec<(DiffSide, String)>>,
 }
 
 impl TextDiff {
@@ -102,12 +104,22 @@ impl TextDiff {
             room -= hunk.lines.len();
         }
         hunks.retain(|hunk| !hunk.lines.is_empty());
-        Some(Self { hunks, more })
+        Some(Self { hunks, more, folded: None })
+    }
+
+    /// Returns the rows of the diff for people.
+    pub(super) fn rows(&self) -> Vec<(DiffSide, String)> {
+        self.folded.clone().unwrap_or_else(|| self.exact_rows())
+    }
+
+    /// Returns the rows for people as one string.
+    pub(super) fn shown(&self) -> String {
+        self.rows().into_iter().map(|(_, row)| row + "\n").collect()
     }
 
     /// Returns the diff as `diff -u` writes it, line by line. The header of each hunk, `@@ -3,7 +3,7 @@`, is a remark,
     /// and so is the last line of a diff that was cut, `… 12 more lines`.
-    pub(super) fn rows(&self) -> Vec<(DiffSide, String)> {
+    fn exact_rows(&self) -> Vec<(DiffSide, String)> {
         let mut rows = Vec::new();
         for Hunk { golden, found, lines } in &self.hunks {
             let header = format!("@@ -{},{} +{},{} @@", golden.0, golden.1, found.0, found.1);
@@ -141,7 +153,7 @@ impl TextDiff {
 /// Writes the diff as `diff -u` does, without the names of files.
 impl fmt::Display for TextDiff {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.rows().iter().try_for_each(|(_, row)| writeln!(formatter, "{row}"))
+        self.exact_rows().iter().try_for_each(|(_, row)| writeln!(formatter, "{row}"))
     }
 }
 

@@ -15,6 +15,7 @@ use splitbrain_protocols::Protocol;
 
 use crate::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::folder::entries;
+use crate::outside::{is_golden_directory, outside_case};
 
 /// Which scripts to run.
 pub struct ScriptSelection {
@@ -35,7 +36,7 @@ pub struct ScriptSelection {
 /// The selected scripts.
 pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
-    /// protocols that the script lists.
+    /// protocols that the script lists. Scripts outside the scripts directory come last.
     pub(super) cases: Vec<Case>,
     /// The directories of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
     /// but the first.
@@ -47,12 +48,14 @@ pub(super) struct FoundScripts {
 /// Finds the selected scripts.
 ///
 /// # Errors
-/// A path is absent, outside the directory of scripts, or not a script; two scripts share a directory of golden files;
+/// A path is absent or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
     let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
-    let named = paths.iter().map(|path| relative_path(path, scripts)).collect::<Result<Vec<_>, _>>()?;
-    let found = all_scripts(scripts, snapshots)?;
+    let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots)?;
+    // The scripts directory need not exist then.
+    let is_all_outside = named.is_empty() && !outside.is_empty();
+    let found = if is_all_outside { Vec::new() } else { all_scripts(scripts, snapshots)? };
     let case = |script: &PathBuf| Case::new(scripts, snapshots, script);
     let (all, left_out) = with_usual_names(found, &named, case);
     let no_script = |path: &Path| {
@@ -61,10 +64,10 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
         let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
         ToolError::usage(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
     };
-    if all.is_empty() {
+    if all.is_empty() && !is_all_outside {
         return Err(no_script(scripts));
     }
-    for (path, relative) in paths.iter().zip(&named) {
+    for (path, relative) in inside.iter().zip(&named) {
         if !all.iter().any(|script| script.starts_with(relative)) {
             return Err(no_script(path));
         }
@@ -73,11 +76,12 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     // Paths that were named may cover all scripts, so this does not depend on whether any were named.
     let is_everything = all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none();
     // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
-    let reports_strays = is_everything && shard.is_none_or(|shard| shard.index() == 1);
+    let reports_strays = is_everything && !is_all_outside && shard.is_none_or(|shard| shard.index() == 1);
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
     let is_selected =
         |(script, cases): &(&PathBuf, &ScriptCases)| is_named(script) && matches_filters(&cases.base, filters);
-    let selected: Vec<_> = all.iter().zip(&script_cases).filter(is_selected).map(|(_, cases)| cases).collect();
+    let mut selected: Vec<_> = all.iter().zip(&script_cases).filter(is_selected).map(|(_, cases)| cases).collect();
+    selected.extend(outside.values().filter(|script| matches_filters(&script.base, filters)));
     if selected.is_empty() {
         let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
         return Err(ToolError::usage(format!("no script has {} in its path", filters.join(" or "))));
@@ -92,6 +96,32 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
     Ok(FoundScripts { cases, goldens, left_out: if reports_strays { left_out } else { Vec::new() } })
+}
+
+/// The paths on the command line.
+#[derive(Default)]
+struct NamedPaths {
+    /// The paths in the scripts directory, as typed.
+    inside: Vec<PathBuf>,
+    /// The paths of `inside`, relative to the scripts directory.
+    named: Vec<PathBuf>,
+    /// The other scripts by their absolute paths, so that one that is named twice runs once.
+    outside: BTreeMap<PathBuf, ScriptCases>,
+}
+
+impl NamedPaths {
+    fn of(paths: &[PathBuf], scripts: &Path, snapshots: &Path) -> Result<Self, ToolError> {
+        let mut sorted = Self::default();
+        for path in paths {
+            if let Some(relative) = relative_path(path, scripts)? {
+                sorted.inside.push(path.clone());
+                sorted.named.push(relative);
+            } else {
+                sorted.outside.insert(absolute(path), ScriptCases::of(outside_case(path, scripts, snapshots)?));
+            }
+        }
+        Ok(sorted)
+    }
 }
 
 /// Divides the files that were found into scripts, and files that are left out. A file is left out if it has an unusual
@@ -124,9 +154,9 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
     filters.is_empty() || filters.iter().any(|filter| path.contains(filter))
 }
 
-/// Returns a path relative to the directory of scripts. Links are resolved only if the path as typed is not below that
-/// directory.
-fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, ToolError> {
+/// Returns a path relative to the directory of scripts, or `None` if it is outside. Links are resolved only if the path
+/// as typed is not below that directory.
+fn relative_path(path: &Path, scripts: &Path) -> Result<Option<PathBuf>, ToolError> {
     if fs::symlink_metadata(path).is_err() {
         return Err(ToolError::usage(format!(
             "{}: no such file or directory; expected a script or directory under {}, or use --filter to select by name",
@@ -139,19 +169,10 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, ToolError> {
         let (path, scripts) = (fs::canonicalize(path).ok()?, fs::canonicalize(scripts).ok()?);
         path.strip_prefix(scripts).map(Path::to_owned).ok()
     };
-    let elsewhere = || {
-        ToolError::usage(format!(
-            "{} is outside the scripts directory ({}); run from the directory that contains it, or use \
-             --scripts and --snapshots",
-            path.display(),
-            scripts.display()
-        ))
-    };
-    as_typed
+    Ok(as_typed
         // With `..` in it, a path may lead out of the directory of scripts. Only resolving it tells.
         .filter(|relative| !relative.components().any(|part| part == Component::ParentDir))
-        .or_else(resolved)
-        .ok_or_else(elsewhere)
+        .or_else(resolved))
 }
 
 /// Returns the absolute path without `.` in it, and without resolving links.
@@ -230,7 +251,7 @@ fn collect_scripts(
     for entry in entries(&path)? {
         let name = entry.file_name().unwrap_or_default();
         let relative = folder.join(name);
-        if name.as_bytes().starts_with(b".") {
+        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) {
             continue;
         }
         if entry.is_dir() {

@@ -9,8 +9,8 @@
 //!
 //! 1. Outcomes are reported in the order of the scripts' paths and of the protocols that a script lists, however many
 //!    scripts run at once.
-//! 2. Golden files are written only with `--accept`, never in CI, only from a run that passed, and each file
-//!    atomically. Files that splitbrain has not written are neither replaced nor removed.
+//! 2. Golden files are written only with `--accept` or `--review`, never in CI, only from a run that passed, and each
+//!    file atomically. Files that splitbrain has not written are neither replaced nor removed.
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
 //! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
@@ -31,29 +31,36 @@ mod evidence;
 mod folder;
 mod header;
 mod holes;
+mod listing;
 mod message_count;
 mod mode;
 mod outcome;
+mod outside;
 mod report;
+mod review;
 mod run;
 mod run_page;
+mod skipping;
 mod snapshots;
 mod suite;
+mod time_shift;
 mod variation;
 mod wall_time;
 
 pub use case::{TRANSCRIPT, is_script};
-pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::ScriptSelection;
 pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
 pub use header::GoldenKind;
+pub use listing::list;
 pub use message_count::SentTypes;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
+pub use outside::{SCRIPTS, SNAPSHOTS};
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
+pub use review::Review;
 pub use run::Suite;
 pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
 pub use suite::test;

@@ -1,5 +1,6 @@
 //! The outcome of a case.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 
@@ -8,7 +9,7 @@ use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
 use splitbrain_sim::experiment::{ScriptOutcome, UnansweredOperations};
 
-use crate::case::Case;
+use crate::case::{Case, TRANSCRIPT};
 use crate::difference::TextDiff;
 use crate::evidence::RunEvidence;
 use crate::header::{GoldenKind, WITH_HOLES};
@@ -22,6 +23,8 @@ pub enum CaseStatus {
     Passed,
     /// Golden files were written.
     Accepted,
+    /// The script asks not to be run. The case has neither passed nor failed.
+    Skipped,
     /// The script has no golden files yet.
     New,
     /// The output of the run differs from its golden files.
@@ -47,6 +50,7 @@ impl CaseStatus {
         match self {
             Self::Passed => "passed",
             Self::Accepted => "accepted",
+            Self::Skipped => "skipped",
             Self::New => "new",
             Self::Differs => "differs",
             Self::NotDeterministic => "not-deterministic",
@@ -68,7 +72,7 @@ impl CaseStatus {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
-            Self::Passed | Self::Accepted => Verdict::Passed,
+            Self::Passed | Self::Accepted | Self::Skipped => Verdict::Passed,
             Self::New | Self::Differs | Self::NotDeterministic | Self::Failed => Verdict::Failed,
             Self::NodeFault => Verdict::NodeFault,
             Self::Undecided => Verdict::Undecided,
@@ -80,12 +84,17 @@ impl CaseStatus {
     /// Returns whether the case counts as passed.
     #[must_use]
     pub fn is_passed(self) -> bool {
-        self.verdict() == Verdict::Passed
+        matches!(self, Self::Passed | Self::Accepted)
+    }
+
+    /// Returns whether the case keeps the suite from passing.
+    pub(super) fn is_failure(self) -> bool {
+        self.verdict() != Verdict::Passed
     }
 
     /// Returns whether the record of the run explains more than its output.
     pub(super) fn needs_evidence(self) -> bool {
-        !self.is_passed() && !matches!(self, Self::New | Self::Mistake)
+        self.is_failure() && !matches!(self, Self::New | Self::Mistake)
     }
 
     /// Returns the status that follows from the end of a run, before any comparison. An unknown exit code is no finding
@@ -136,9 +145,20 @@ pub struct CaseOutcome {
     pub accept: Option<String>,
     /// The command that repeats the run.
     pub repeat: String,
+    /// The reason, if the case was skipped.
+    pub skipped: Option<String>,
+    /// The output of the run, while it waits for a review.
+    pub(super) proposed: Option<GoldenFiles>,
 }
 
 impl CaseOutcome {
+    /// Returns the findings in the order for people: changed snapshots say what went wrong, and the transcript how.
+    pub(super) fn findings_state_first(&self) -> Vec<&Finding> {
+        let mut findings: Vec<_> = self.findings.iter().collect();
+        findings.sort_by_key(|one| matches!(one.what, FindingKind::Differs(_)) && one.path.ends_with(TRANSCRIPT));
+        findings
+    }
+
     /// Returns what the run could not test.
     pub(super) fn gaps(&self) -> &[Gap] {
         self.run.as_ref().map_or(&[], |run| &run.gaps)
@@ -166,6 +186,9 @@ impl CaseOutcome {
         self.run.as_ref()?.unanswered.as_ref()
     }
 }
+
+/// The content of golden files by file name. `None` if a file is too long to be kept.
+pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
 
 /// A finding about a golden file or a script.
 #[derive(Clone, Debug, PartialEq, Eq)]

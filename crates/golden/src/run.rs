@@ -3,10 +3,10 @@
 //!
 //! Deliberately missing: a limit of wall time. A run has its own (`--wall-limit`, `base::limits`).
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::num::{NonZeroU32, NonZeroUsize};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
@@ -26,6 +26,7 @@ use crate::folder::golden_files;
 use crate::header::GoldenKind;
 use crate::message_count::TypeCounts;
 use crate::mode::{CI_VARIABLES, Mode};
+use crate::outcome::GoldenFiles;
 use crate::wall_time::{WallTime, now};
 
 /// The files that a run writes beside its snapshots, each named as its option of `master run`.
@@ -51,9 +52,6 @@ pub(super) struct RunResult {
     pub(super) wall_time: WallTime,
 }
 
-/// The content of golden files by file name. `None` if a file is too long to be kept.
-pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
-
 /// The scripts to test, and how.
 pub struct Suite {
     /// Which scripts.
@@ -64,6 +62,10 @@ pub struct Suite {
     pub jobs: NonZeroUsize,
     /// How often each script is run. Its runs must be equal.
     pub repeat: NonZeroU32,
+    /// Further seeds with which the checks of each script must pass.
+    pub seeds: Option<RangeInclusive<u64>>,
+    /// Whether the suite ends at the first case that fails.
+    pub fails_fast: bool,
     /// Whether golden files are compared or written.
     pub mode: Mode,
     /// Whether golden files of earlier releases pass.
@@ -87,7 +89,13 @@ impl RunStarter<'_> {
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
-    pub(super) fn run(&self, case: &Case, revision: Revision, temporary: &Path) -> Result<RunResult, SystemError> {
+    pub(super) fn run(
+        &self,
+        case: &Case,
+        revision: Revision,
+        seed: Option<u64>,
+        temporary: &Path,
+    ) -> Result<RunResult, SystemError> {
         let new_folder = || {
             let attempt = || format!("create a directory for a run in {}", temporary.display());
             TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))
@@ -97,7 +105,7 @@ impl RunStarter<'_> {
         let start = now();
         let name = format!("the run of {}", case.shown());
         let (end, transcript, stderr) =
-            self.processes.run_to_end(self.command(case, revision, output, record.path()), &name)?;
+            self.processes.run_to_end(self.command(case, revision, seed, output, record.path()), &name)?;
         let mut files = read_files(output)?;
         files.insert(TRANSCRIPT.to_owned(), transcript.whole());
         let printed = read_printed(&output.join(PRINTED))?;
@@ -105,7 +113,7 @@ impl RunStarter<'_> {
         Ok(RunResult { end, files, printed, outcome, sent, stderr, record, wall_time: start.elapsed() })
     }
 
-    fn command(&self, case: &Case, revision: Revision, output: &Path, record: &Path) -> Command {
+    fn command(&self, case: &Case, revision: Revision, seed: Option<u64>, output: &Path, record: &Path) -> Command {
         let mut command = Command::new(&self.suite.program);
         diagnostic_log::pass_to(&mut command);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
@@ -121,6 +129,7 @@ impl RunStarter<'_> {
         if revision != Revision::Latest {
             command.args(["--revision", revision.name()]);
         }
+        command.args(seed.map(|seed| format!("--seed={seed}")));
         command.arg("--").arg(&case.script);
         // `master run --accept` refuses to accept in CI. Accepting into a temporary directory is harmless.
         for name in CI_VARIABLES {

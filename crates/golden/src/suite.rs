@@ -22,6 +22,7 @@ use crate::discovery::discover;
 use crate::folder::unreferenced;
 use crate::outcome::CaseStatus;
 use crate::report::Reporters;
+use crate::review::Review;
 use crate::run::{RunStarter, Suite};
 use crate::run_page::PageDrawer;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
@@ -44,14 +45,24 @@ pub struct Summary {
     pub wall: WallTime,
     /// Whether a signal has ended the suite early.
     pub is_interrupted: bool,
+    /// Whether other shards run the other cases.
+    pub is_shard: bool,
 }
 
 impl Summary {
+    pub(super) fn skipped(&self) -> usize {
+        self.counts.get(&CaseStatus::Skipped).copied().unwrap_or(0)
+    }
+
     /// Returns the verdict that decides the exit code: the worst verdict of all cases.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         if self.is_interrupted {
             return Verdict::Interrupted;
+        }
+        // Nothing was tested. A shard may pass without a case, so it may pass with only skipped ones too.
+        if self.skipped() == self.cases && !self.is_shard && self.unreferenced.is_empty() {
+            return Verdict::Undecided;
         }
         let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
         self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max)
@@ -62,7 +73,12 @@ impl Summary {
 ///
 /// # Errors
 /// Nothing was run, or a report cannot be written.
-pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters) -> Result<Verdict, ToolError> {
+pub fn test(
+    suite: &Suite,
+    interruption: &Interruption,
+    reports: &mut Reporters,
+    review: Option<Review>,
+) -> Result<Verdict, ToolError> {
     let found = discover(&suite.selection)?;
     let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
     let temporary = temporary.map_err(SystemError::while_trying(|| {
@@ -75,6 +91,8 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     let starter = RunStarter { suite, processes: ChildProcesses::default() };
     let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
     let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
+    summary.is_shard = suite.selection.shard.is_some();
+    let is_reviewed = review.is_some();
     let pages = reports.need_pages().then(PageDrawer::default);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
@@ -83,17 +101,22 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
             temporary: temporary.path(),
             kept: kept.as_ref(),
             pages: pages.as_ref(),
+            is_reviewed,
             worker,
         };
         while !starter.processes.is_shutting_down()
             && let Some((position, case)) = worker.take()
         {
-            worker.send(Progress::Finished(position, Box::new(runner.run(case, position))));
+            let outcome = runner.run(case, position);
+            if suite.fails_fast && outcome.status.is_failure() {
+                worker.cancel_rest();
+            }
+            worker.send(Progress::Finished(position, Box::new(outcome)));
         }
     };
     workers::run(&found.cases, suite.jobs, work, |progress| {
         // The worker threads are joined before an error is returned, so their runs have to end.
-        report_in_order(&progress, &starter.processes, interruption, reports, &mut summary)
+        report_in_order(&progress, &starter, interruption, reports, review, &mut summary)
             .inspect_err(|_| starter.processes.shut_down(ShutdownStage::Terminating))
     })?;
     if interruption.happened() {
@@ -110,18 +133,21 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
 /// Reports outcomes in the order of the cases, whatever order they finish in.
 fn report_in_order(
     progress: &Receiver<Progress>,
-    processes: &ChildProcesses,
+    RunStarter { suite, processes }: &RunStarter<'_>,
     interruption: &Interruption,
     reports: &mut Reporters,
+    mut review: Option<Review>,
     summary: &mut Summary,
 ) -> Result<(), SystemError> {
     let mut waiting = BTreeMap::new();
     let mut next = 0;
+    // Later cases are not reported even if they have finished, so that the report does not depend on their speed.
+    let mut has_stopped = false;
     let mut terminated: Option<Instant> = None;
     loop {
         match progress.recv_timeout(POLL_INTERVAL) {
             // A run that was asked to exit has an incomplete transcript.
-            Ok(_) if interruption.happened() => {}
+            Ok(_) if has_stopped || interruption.happened() => {}
             Ok(Progress::Accepts(outcome, answer)) => {
                 reports.each(|report| report.accepts(&outcome))?;
                 // The send fails if the worker thread has panicked. The panic is reported when the thread is
@@ -136,13 +162,18 @@ fn report_in_order(
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
         // A finished outcome waits until all cases before it have been reported.
-        while let Some(outcome) = waiting.remove(&next) {
+        while !has_stopped && let Some(mut outcome) = waiting.remove(&next) {
             next += 1;
+            if let Some(review) = &mut review {
+                review.offer(&mut outcome, processes, interruption)?;
+                has_stopped = review.has_quit();
+            }
+            has_stopped |= suite.fails_fast && outcome.status.is_failure();
             *summary.counts.entry(outcome.status).or_default() += 1;
             reports.each(|report| report.outcome(&outcome))?;
         }
         match terminated {
-            None if interruption.happened() => {
+            None if has_stopped || interruption.happened() => {
                 processes.shut_down(ShutdownStage::Terminating);
                 terminated = Some(now());
             }

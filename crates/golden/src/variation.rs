@@ -13,8 +13,7 @@ use crate::case::Case;
 use crate::case_runner::{read, text};
 use crate::comparison::{compare, has_holes};
 use crate::difference::TextDiff;
-use crate::outcome::{Finding, FindingKind, RunVariation};
-use crate::run::GoldenFiles;
+use crate::outcome::{Finding, FindingKind, GoldenFiles, RunVariation};
 
 /// Returns the differences between the first run of a case and the one with this number. Each run has its end, and its
 /// files in the form in which golden files contain them.

@@ -65,6 +65,14 @@ pub enum MasterCommand {
     Run(RunArguments),
     /// Format a script, or convert it between plain text (one command per line) and YAML.
     Fmt(FormatArguments),
+    /// Write a first passing test and a GitHub Actions workflow. No existing file is changed.
+    #[command(after_help = "Example:
+  master init && master test")]
+    Init {
+        /// Directory of the project, which is created if necessary [default: the working directory].
+        #[arg(value_name = "DIR")]
+        directory: Option<PathBuf>,
+    },
     /// Run scripts and compare their output with the expected output saved in golden files. With --accept, update the
     /// golden files.
     Test(TestArguments),

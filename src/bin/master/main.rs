@@ -19,6 +19,7 @@ mod fmt;
 mod grade;
 mod help;
 mod history;
+mod init;
 mod maelstrom;
 mod man;
 mod manual;
@@ -31,6 +32,7 @@ mod repeat;
 mod replay;
 mod run;
 mod search_progress;
+mod short_help;
 mod show;
 mod snapshots;
 mod test;
@@ -67,6 +69,7 @@ fn main() -> ExitCode {
         None => run::run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
+        Some(MasterCommand::Init { directory }) => init::init(directory.as_deref()),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]
         Some(MasterCommand::Grade(arguments)) if splitbrain_host::platform::platform().is_linux() => {
@@ -100,8 +103,13 @@ fn main() -> ExitCode {
     signals::exit_code(verdict)
 }
 
-/// Prints what is wrong with the command line, and exits.
+/// Prints what is wrong with the command line, or the help that it asks for, and exits.
 fn refuse_arguments(error: &clap::Error) -> ! {
+    if error.kind() == ErrorKind::DisplayHelp
+        && let Some(help) = short_help::short_help()
+    {
+        std::process::exit(i32::from(common::print(help).unwrap_or(Verdict::Environment).exit_code()));
+    }
     let Some(advice) = advice_on_script(error).or_else(|| advice_on_bug(error)) else { exit_with(error) };
     tell(format_args!("error: {advice}"));
     std::process::exit(i32::from(Verdict::Mistake.exit_code()))

@@ -11,7 +11,7 @@ use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
-    Reporters, ScriptSelection, Suite, WorkflowReporter,
+    Reporters, Review, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain_host::platform::platform;
 use splitbrain_host::whole_file::make_folder_of;
@@ -20,7 +20,7 @@ use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
-use crate::common::{mode, tell};
+use crate::common::{mode, print, tell};
 use crate::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.
@@ -29,11 +29,29 @@ const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// Compares scripts with their golden files, or writes the golden files.
 pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
     let mode = mode(arguments.accept)?;
-    let mut reports = reports(arguments)?;
+    let suite = suite(arguments, mode);
+    if arguments.list {
+        return list(&suite.selection, arguments.format);
+    }
+    let (out, width) = (standard_output(arguments.color), terminal_width(&io::stdout()).unwrap_or(usize::MAX));
+    let review = arguments.review.then(|| Review::new(out.clone(), width)).transpose()?;
+    let mut reports = reports(arguments, out, width)?;
     // These come first, so that a signal leaves neither a process nor a temporary directory behind.
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
-    splitbrain_golden::test(&suite(arguments, mode), &interruption, &mut reports)
+    splitbrain_golden::test(&suite, &interruption, &mut reports, review)
+}
+
+fn list(selection: &ScriptSelection, format: Format) -> Result<Verdict, ToolError> {
+    let mut text = String::new();
+    for case in splitbrain_golden::list(selection)? {
+        text += &match format {
+            Format::Human | Format::Github => case.to_string(),
+            Format::Json => serde_json::to_string(&case).expect("strings become JSON"),
+        };
+        text.push('\n');
+    }
+    print(text)
 }
 
 fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
@@ -51,6 +69,8 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         program: platform().own_program(),
         jobs: workers::count(arguments.jobs),
         repeat: arguments.repeat,
+        seeds: arguments.seeds.map(|(first, last)| first..=last),
+        fails_fast: arguments.fail_fast,
         mode,
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
@@ -59,14 +79,16 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     }
 }
 
-fn reports(arguments: &TestArguments) -> Result<Reporters, ToolError> {
-    let choice = match arguments.color {
+fn standard_output(color: ColorChoice) -> Sink {
+    let choice = match color {
         ColorChoice::Auto => AutoStream::choice(&io::stdout()),
         ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,
         ColorChoice::Never => anstream::ColorChoice::Never,
     };
-    let out = Sink::new("standard output", AutoStream::new(io::stdout(), choice));
-    let width = terminal_width(&io::stdout()).unwrap_or(usize::MAX);
+    Sink::new("standard output", AutoStream::new(io::stdout(), choice))
+}
+
+fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporters, ToolError> {
     let human = Box::new(HumanReporter::new(out.clone(), width));
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
         Format::Human => vec![human],

@@ -12,8 +12,8 @@ use std::path::Path;
 use crate::base::is_printable;
 
 /// The subcommands of `master`. A test compares them with its help.
-const SUBCOMMANDS: &str =
-    "run fmt test grade compare replay show explore crashes check history maelstrom help doctor completions man node";
+const SUBCOMMANDS: &str = "run init fmt test grade compare replay show explore crashes check history maelstrom \
+    help doctor completions man node";
 
 /// A command line for a POSIX shell.
 #[derive(Clone, Debug)]

@@ -34,7 +34,7 @@ pub(super) enum Detail {
 
 /// Returns the details of a failure, in reading order.
 pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
-    let CaseOutcome { findings, stderr, evidence, .. } = outcome;
+    let CaseOutcome { stderr, evidence, .. } = outcome;
     // The ends of the logs say less than their lines at the first difference.
     let is_located = outcome.status == CaseStatus::NotDeterministic
         && evidence.records.is_some()
@@ -42,7 +42,8 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
     let output = [without_middle(visible_text(stderr)), logs].concat();
     let mut details = Vec::from_iter((!output.is_empty()).then_some(Detail::Output(output)));
-    for Finding { path, what } in findings.iter().filter(|finding| !finding.what.is_change()) {
+    for Finding { path, what } in outcome.findings_state_first().into_iter().filter(|finding| !finding.what.is_change())
+    {
         details.push(Detail::Sentence(format!("{}: {}", path.display(), what.sentence())));
         details.extend(what.difference().map(|difference| Detail::Difference(difference.rows())));
     }
@@ -91,10 +92,13 @@ pub(super) fn command_lines(outcome: &CaseOutcome) -> String {
 pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
     let cases = counted(summary.cases as u64, "case");
     let finished: usize = summary.counts.values().sum();
-    let failed: usize = summary.counts.iter().filter(|(status, _)| !status.is_passed()).map(|(_, count)| count).sum();
+    let failed: usize = summary.counts.iter().filter(|(status, _)| status.is_failure()).map(|(_, count)| count).sum();
+    let skipped = summary.skipped();
     let verdict = match (summary.verdict(), failed) {
         (Verdict::Interrupted, _) => format!("✗ Interrupted after {finished} of {cases}"),
         (Verdict::Passed, _) if finished == 0 => "✓ No cases to run".to_owned(),
+        (Verdict::Passed, _) if skipped > 0 => format!("✓ {} of {cases} passed, {skipped} skipped", finished - skipped),
+        (Verdict::Undecided, 0) => format!("✗ {cases} skipped, so nothing was tested"),
         (Verdict::Passed, _) => format!("✓ {cases} passed"),
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),
         (_, _) => format!("✗ {failed} of {cases} did not pass"),
@@ -110,6 +114,10 @@ pub(super) fn totals(summary: &Summary) -> String {
     let finished: usize = counts.values().sum();
     if summary.is_interrupted {
         parts.push(format!("interrupted, {} without a result", cases - finished));
+    } else if finished < *cases {
+        parts.push(format!("stopped, {} without a result", cases - finished));
+    } else if finished > 0 && summary.skipped() == finished {
+        parts.push("so nothing was tested".to_owned());
     } else if parts.is_empty() {
         parts.push("nothing to do".to_owned());
     }

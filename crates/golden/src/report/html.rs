@@ -40,8 +40,9 @@ pub struct HtmlReporter {
     shard: Option<Shard>,
     /// The list items of all cases as they are shown if the suite is interrupted before them.
     unfinished: Vec<String>,
-    /// The list items of the cases that passed, and of the others.
+    /// The list items of the cases that passed, that were skipped, and of the others.
     passed: Vec<String>,
+    skipped: Vec<String>,
     failed: Vec<String>,
     /// The sections with the details of failures.
     sections: String,
@@ -89,8 +90,10 @@ impl HtmlReporter {
         for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
             body.push_str(&format!("<section>\n<h2>{heading}</h2>\n{}</section>\n", output(&lines)));
         }
-        let unfinished = &self.unfinished[self.passed.len() + self.failed.len()..];
-        for (items, what) in [(unfinished, "without a result"), (&self.passed[..], "passed")] {
+        let unfinished = &self.unfinished[self.passed.len() + self.skipped.len() + self.failed.len()..];
+        for (items, what) in
+            [(unfinished, "without a result"), (&self.skipped[..], "skipped"), (&self.passed[..], "passed")]
+        {
             if !items.is_empty() {
                 let cases = counted(items.len() as u64, "case");
                 body.push_str(&format!("<details>\n<summary>{cases} {what}</summary>\n{}</details>\n", list(items)));
@@ -126,6 +129,10 @@ impl Reporter for HtmlReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         self.warnings.extend(outcome.warnings());
+        if let Some(reason) = &outcome.skipped {
+            self.skipped.push(item("faint", "skipped", &escaped(&format!("{}: {reason}", outcome.case.name))));
+            return Ok(());
+        }
         if !outcome.status.is_passed() {
             return self.add_failure(outcome);
         }

@@ -30,6 +30,7 @@ const BOLD: Style = Style::new().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default();
 const NEW: Style = AnsiColor::Cyan.on_default();
+const SKIPPED: Style = AnsiColor::Yellow.on_default();
 const FAINT: Style = Style::new().dimmed();
 
 /// The report for people.
@@ -57,7 +58,7 @@ impl HumanReporter {
     }
 
     /// Returns the details of a failure, or of repeated runs that passed and still differ.
-    fn problem(&self, outcome: &CaseOutcome) -> String {
+    pub(crate) fn problem(&self, outcome: &CaseOutcome) -> String {
         let heading = if outcome.status.is_passed() { "notice".to_owned() } else { outcome.status.words() };
         let mut lines = vec![format!("{BOLD}{heading}: {}{BOLD:#}", outcome.case.shown())];
         let margin = format!("  {FAINT}|{FAINT:#} ");
@@ -116,7 +117,8 @@ impl Reporter for HumanReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
         let word = if *status == CaseStatus::Passed { "ok".to_owned() } else { status.words() };
-        self.case_line(style_of(*status), &word, case, &in_seconds(*wall))?;
+        let rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
+        self.case_line(style_of(*status), &word, case, &rest)?;
         // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
         let is_hidden = *status == CaseStatus::Passed && *golden != GoldenKind::Transcript;
         if is_hidden && let Some(unanswered) = outcome.unanswered() {
@@ -131,7 +133,7 @@ impl Reporter for HumanReporter {
         for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
-        if !status.is_passed() || outcome.evidence.divergence.is_some() {
+        if status.is_failure() || outcome.evidence.divergence.is_some() {
             self.problems.push(self.problem(outcome));
             self.new_types.extend(outcome.evidence.new_types.clone());
         }
@@ -161,6 +163,7 @@ fn style_of(status: CaseStatus) -> Style {
     match status {
         CaseStatus::Passed => GOOD,
         CaseStatus::New | CaseStatus::Accepted => NEW,
+        CaseStatus::Skipped => SKIPPED,
         _ => BAD,
     }
 }

@@ -48,6 +48,8 @@ enum Object<'a> {
         gaps: &'a [Gap],
         #[serde(skip_serializing_if = "Option::is_none")]
         notice: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        skipped: Option<&'a str>,
         accept: Option<&'a str>,
         repeat: &'a str,
         show: Option<&'a str>,
@@ -116,7 +118,7 @@ impl FileObject {
 
 impl Reporter for JsonReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, run: _, notice, accept, repeat } =
+        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, notice, accept, repeat, .. } =
             outcome;
         self.object(&Object::Script {
             script: case.script.display().to_string(),
@@ -132,6 +134,7 @@ impl Reporter for JsonReporter {
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
             gaps: outcome.gaps(),
             notice: notice.as_deref(),
+            skipped: outcome.skipped.as_deref(),
             accept: accept.as_deref(),
             repeat,
             show: evidence.show.as_deref(),
@@ -140,7 +143,7 @@ impl Reporter for JsonReporter {
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        let Summary { scripts, cases, counts, unreferenced, left_out, wall, is_interrupted } = summary;
+        let Summary { scripts, cases, counts, unreferenced, left_out, wall, is_interrupted, is_shard: _ } = summary;
         let paths = |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect();
         self.object(&Object::Summary {
             scripts: *scripts,

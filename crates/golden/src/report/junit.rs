@@ -7,6 +7,7 @@ use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replac
 
 use crate::case::Case;
 use crate::cause::cause;
+use crate::difference::TextDiff;
 use crate::outcome::{CaseOutcome, Finding};
 use crate::report::description::command_lines;
 use crate::report::xml::Element;
@@ -65,6 +66,7 @@ impl Reporter for JunitReporter {
         let (folder, name) = case.name.rsplit_once('/').unwrap_or(("", &case.name));
         let mut children = vec![properties(outcome)];
         children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
+        children.extend(outcome.skipped.iter().map(|reason| Element::new("skipped", []).attribute("message", reason)));
         if status.is_passed() && evidence.divergence.is_some() {
             children.push(Element::text("system-out", &divergence_and_commands(outcome)));
         }
@@ -89,14 +91,14 @@ impl Reporter for JunitReporter {
         let suite = Element::new("testsuite", self.tests.drain(..))
             .attribute("name", &self.suite)
             .attribute("tests", tests)
-            .attribute("skipped", 0)
+            .attribute("skipped", summary.skipped())
             .attribute("errors", self.errors)
             .attribute("failures", self.failures)
             .attribute("time", &time);
         let report = Element::new("testsuites", [suite])
             .attribute("name", NAME)
             .attribute("tests", tests)
-            .attribute("skipped", 0)
+            .attribute("skipped", summary.skipped())
             .attribute("failures", self.failures)
             .attribute("errors", self.errors)
             .attribute("time", &time);
@@ -133,9 +135,9 @@ fn unreferenced(path: &Path) -> Element {
 /// Returns the element that says why a test did not pass.
 fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
     let mut text = String::new();
-    for Finding { path, what } in &outcome.findings {
+    for Finding { path, what } in outcome.findings_state_first() {
         text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
-        text.push_str(&what.difference().map(ToString::to_string).unwrap_or_default());
+        text.push_str(&what.difference().map(TextDiff::shown).unwrap_or_default());
     }
     // Many readers of reports show only the message, so it contains the cause.
     let words = outcome.status.words();

@@ -35,6 +35,8 @@ pub struct MarkdownReporter {
     left_out: usize,
     /// The notices about cases that passed, each with the name of its case.
     notices: Vec<String>,
+    /// The skipped cases, each with its reason.
+    skipped: Vec<String>,
     warnings: Vec<String>,
 }
 
@@ -45,7 +47,16 @@ impl MarkdownReporter {
     /// The file can be neither opened nor made.
     pub fn new(path: PathBuf, shard: Option<Shard>) -> Result<Self, SystemError> {
         let file = open_to_append(&path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
-        Ok(Self { path, file, shard, sections: Vec::new(), left_out: 0, notices: Vec::new(), warnings: Vec::new() })
+        Ok(Self {
+            path,
+            file,
+            shard,
+            sections: Vec::new(),
+            left_out: 0,
+            notices: Vec::new(),
+            skipped: Vec::new(),
+            warnings: Vec::new(),
+        })
     }
 
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
@@ -62,8 +73,10 @@ impl MarkdownReporter {
         for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
-        if !self.notices.is_empty() {
-            add(&format!("\n### notices\n{}", fenced("text", &self.notices)));
+        for (heading, lines) in [("skipped", &self.skipped), ("notices", &self.notices)] {
+            if !lines.is_empty() {
+                add(&format!("\n### {heading}\n{}", fenced("text", lines)));
+            }
         }
         if left_out > 0 {
             let failures = counted(left_out as u64, "failure");
@@ -79,7 +92,8 @@ impl Reporter for MarkdownReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         self.notices.extend(outcome.notice.iter().map(|notice| format!("{}: {notice}", outcome.case.name)));
         self.warnings.extend(outcome.warnings());
-        if outcome.status.is_passed() {
+        self.skipped.extend(outcome.skipped.iter().map(|reason| format!("{}: {reason}", outcome.case.name)));
+        if !outcome.status.is_failure() {
             return Ok(());
         }
         let section = section(outcome);

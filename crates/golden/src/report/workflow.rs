@@ -75,6 +75,9 @@ impl Reporter for WorkflowReporter {
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
         }
+        if let Some(reason) = &outcome.skipped {
+            return self.out.line(format_args!("::notice file={file},title=skipped::{}", data(reason)));
+        }
         if outcome.status.is_passed() {
             return Ok(());
         }

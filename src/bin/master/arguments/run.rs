@@ -61,7 +61,8 @@ pub struct RunArguments {
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
     /// Save the output of the script's `snapshot` commands as the new golden files (expected output) in the --snapshots
-    /// directory, provided that the script's other checks pass. Not allowed if the environment variable CI is `true`.
+    /// directory, provided that the script's other checks pass. Refused in CI: if the environment variable CI is
+    /// set to anything but `false`, `0` or an empty string, or if CI is unset and `TF_BUILD` is set.
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
     /// Do not accept golden files that match only an earlier splitbrain release. By default, if the output differs from

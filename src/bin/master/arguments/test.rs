@@ -9,27 +9,45 @@ use splitbrain_core::base::{Shard, whole_number};
 use splitbrain_golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::shared::{WallLimits, WarningOptions};
+use crate::arguments::shared::{WallLimits, WarningOptions, first_and_last};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
   master test                      run all scripts
   master test DIR --filter heal    run those in DIR whose path contains `heal`
   master test SCRIPT --accept      write this script's golden file
+  master test --review             decide on each changed golden file
+
+To skip a script, begin it with the comment `# master test: skip REASON`.
 
 See `master help manual golden-tests` for golden files, and
 `master help manual ci` for running in CI.")]
 pub struct TestArguments {
-    /// Scripts, or directories of scripts, to run [default: every script in the --scripts directory].
+    /// Scripts, or directories of scripts, to run. A script outside the --scripts directory has its golden files next
+    /// to it, in SCRIPT.snapshots [default: every script in the --scripts directory].
     pub paths: Vec<PathBuf>,
     /// Save each script's current output as its new golden files (expected output), provided that the script's other
-    /// checks pass. Not allowed if the environment variable CI is `true`.
-    #[arg(long, visible_aliases = ["bless", "update"])]
+    /// checks pass. Refused in CI: if the environment variable CI is
+    /// set to anything but `false`, `0` or an empty string, or if CI is unset and `TF_BUILD` is set.
+    #[arg(long, group = "writing", visible_aliases = ["bless", "update"])]
     pub accept: bool,
+    /// Show the diff of each new or changed case, and ask whether to accept it. Needs a terminal, and is refused in CI.
+    #[arg(long, group = "writing", conflicts_with = "format")]
+    pub review: bool,
+    /// List the selected cases, and the reasons of skipped ones, without running anything.
+    #[arg(long, conflicts_with_all = ["writing", "golden", "seeds", "fail_fast", "repeat", "junit", "suite", "html", "summary"])]
+    pub list: bool,
+    /// After a script has passed, also run it with each seed in this inclusive range, up to the first that fails. Only
+    /// the script's checks decide these runs, because its golden files show its own seed.
+    #[arg(long, value_name = "FIRST..LAST", conflicts_with_all = ["writing", "golden", "repeat"], value_parser = first_and_last)]
+    pub seeds: Option<(u64, u64)>,
+    /// Stop at the first case that fails, in the order of --list.
+    #[arg(long, conflicts_with_all = ["writing", "golden"])]
+    pub fail_fast: bool,
     /// Kind of golden file to create: `transcript` (every command and its result), `printed` (only what the script
     /// prints) or `expectations` (no output; only the script's own checks apply). Existing golden files keep their kind
     /// [default: `transcript`, or `printed` for a script that uses `network=ip`].
-    #[arg(long, value_name = "KIND", requires = "accept", value_parser = golden_kinds())]
+    #[arg(long, value_name = "KIND", requires = "writing", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
     /// Number of scripts to run in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]

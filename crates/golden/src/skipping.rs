@@ -1,0 +1,63 @@
+//! Reads the comment that makes `master test` skip a script: `# master test: skip REASON`, before the first command.
+//!
+//! The comment names the subcommand for two reasons: all others run the script, and an ordinary comment such as
+//! `# skip the election` must not turn a test off.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use splitbrain_core::base::input_text::decode;
+use splitbrain_core::base::limits;
+
+use crate::difference::visible;
+
+const DIRECTIVE: &str = "master test: skip";
+
+/// What the comments of a script say about skipping it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum SkipComment {
+    Absent,
+    /// The script is skipped for this reason.
+    Reason(String),
+    /// A comment looks like an attempt to skip. The script runs, with this notice.
+    NearMiss(String),
+}
+
+impl SkipComment {
+    /// Reads a script. One that cannot be read is not skipped, so that its run reports the error.
+    pub(super) fn of(script: &Path) -> Self {
+        read(script).map_or(Self::Absent, |text| Self::in_text(&text))
+    }
+
+    fn in_text(text: &str) -> Self {
+        let (mut found, mut is_before_commands) = (Self::Absent, true);
+        for (number, line) in (1_usize..).zip(text.lines().map(str::trim)) {
+            let Some(comment) = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).map(str::trim) else {
+                is_before_commands &= line.is_empty() || line == "---";
+                continue;
+            };
+            let reason = comment.strip_prefix(DIRECTIVE).and_then(|rest| rest.strip_prefix(' '));
+            if is_before_commands && let Some(reason) = reason {
+                return Self::Reason(visible(reason.trim()));
+            }
+            let comment = comment.to_lowercase();
+            if comment.starts_with(DIRECTIVE) || (is_before_commands && comment.split(':').next() == Some("skip")) {
+                found = Self::NearMiss(format!(
+                    "line {number} does not skip this script; to skip it, begin it with `# {DIRECTIVE} REASON`"
+                ));
+            }
+        }
+        found
+    }
+}
+
+fn read(script: &Path) -> Option<String> {
+    // Opening a named pipe blocks until somebody writes to it.
+    if !script.is_file() {
+        return None;
+    }
+    let mut bytes = Vec::new();
+    File::open(script).ok()?.take(limits::SCRIPT_BYTES as u64).read_to_end(&mut bytes).ok()?;
+    decode(bytes).ok()
+}

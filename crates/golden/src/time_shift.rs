@@ -1,0 +1,91 @@
+//! Folds the lines of a transcript's diff that only moved in time. One longer wait moves every later line.
+//!
+//! Only the display changes: a transcript whose lines moved still differs from its golden file.
+//!
+//! Deliberately missing: golden files with wildcards, in which `*` can stand for a time.
+
+use crate::difference::{AlignmentStep, DiffSide, TextDiff, align, lines, push};
+
+/// Folding fewer lines would hide them without making the diff shorter.
+const MIN_FOLDED_LINES: usize = 2;
+
+/// Returns the rows of a diff in which moved lines count as equal, followed by a remark on how far they moved. Returns
+/// `None` if there is nothing to fold.
+pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, String)>> {
+    let (golden, found) = (lines(golden), lines(found));
+    let (mut both, mut shifts_us, mut shows_change) = (Vec::new(), Vec::new(), false);
+    for step in align(&without_times(&golden), &without_times(&found)) {
+        match step {
+            AlignmentStep::Golden(at) => push(&mut both, DiffSide::Golden, golden[at]),
+            AlignmentStep::Found(at) => push(&mut both, DiffSide::Found, found[at]),
+            AlignmentStep::Both { golden: old, found: new } => {
+                let (old, new) = (golden[old], found[new]);
+                // A move that no change above it explains is itself the news, so it is not folded.
+                let shift = if shows_change { shift_us(old, new) } else { None };
+                if old == new || shift.is_some() {
+                    shifts_us.extend(shift);
+                    push(&mut both, DiffSide::Both, new);
+                    continue;
+                }
+                push(&mut both, DiffSide::Golden, old);
+                push(&mut both, DiffSide::Found, new);
+            }
+        }
+        shows_change = true;
+    }
+    if shifts_us.len() < MIN_FOLDED_LINES {
+        return None;
+    }
+    let (least, most) = (in_seconds(*shifts_us.iter().min()?), in_seconds(*shifts_us.iter().max()?));
+    let range = if least == most { least } else { format!("{least} to {most}") };
+    let mut rows = TextDiff::of(&both)?.rows();
+    rows.push((DiffSide::Remark, format!("\\ {} other lines only moved in time, by {range} s", shifts_us.len())));
+    Some(rows)
+}
+
+fn without_times<'a>(lines: &[&'a str]) -> Vec<&'a str> {
+    lines.iter().map(|&line| split_time(line).map_or(line, |(_, rest)| rest)).collect()
+}
+
+/// Returns by how much a line is later than another, if they have different times.
+fn shift_us(old: &str, new: &str) -> Option<i128> {
+    let shift = i128::from(split_time(new)?.0) - i128::from(split_time(old)?.0);
+    (shift != 0).then_some(shift)
+}
+
+/// Splits `1.250000 heal` into its time in microseconds and the rest.
+fn split_time(line: &str) -> Option<(u64, &str)> {
+    let (time, rest) = line.split_once(' ')?;
+    let (seconds, fraction) = time.split_once('.').filter(|(_, fraction)| fraction.len() == 6)?;
+    Some((format!("{seconds}{fraction}").parse().ok()?, rest))
+}
+
+fn in_seconds(shift_us: i128) -> String {
+    let (sign, size) = (if shift_us < 0 { '-' } else { '+' }, shift_us.abs());
+    format!("{sign}{}.{:06}", size / 1_000_000, size % 1_000_000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn folded(found: &str) -> Option<String> {
+        let rows = folded_rows("1.000000 a\n2.000000 b\n9.000000 c\n", found)?;
+        Some(rows[1..].iter().map(|(_, row)| row.as_str()).collect::<Vec<_>>().join("\n"))
+    }
+
+    #[test]
+    fn the_first_move_is_shown_if_nothing_explains_it() {
+        assert_eq!(
+            folded("1.500000 a\n1.999999 b\n10.000000 c\n").unwrap(),
+            "-1.000000 a\n+1.500000 a\n 1.999999 b\n 10.000000 c\n\
+             \\ 2 other lines only moved in time, by -0.000001 to +1.000000 s"
+        );
+    }
+
+    #[test]
+    fn lines_that_also_changed_are_not_folded() {
+        assert_eq!(folded("1.500000 a\n2.500000 x\n9.500000 y\n"), None);
+        assert_eq!(folded("a\nb\nc\n"), None);
+    }
+}

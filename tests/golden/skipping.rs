@@ -1,0 +1,49 @@
+//! Scripts that `master test` skips.
+
+use super::folder::{Folder, SMALL};
+
+const SKIPPED: &str = "# A claim.\n\n# master test: skip needs <v2>\nno such command\n";
+
+#[test]
+fn every_report_has_the_reason_and_none_counts_a_pass() {
+    let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    folder.write("scripts/a.txt", SKIPPED);
+    let said = folder.test(&["--fail-fast", "--format=github", "--junit=j.xml", "--html=html", "--summary=s.md"]);
+    assert_eq!(said.code, 0, "{said:?}");
+    for (report, reason, count) in [
+        (said.out.clone(), "skipped   a  needs <v2>\n", "2 scripts: 1 passed, 1 skipped"),
+        (said.out, "::notice file=scripts/a.txt,title=skipped::needs <v2>\n", "1 skipped"),
+        (folder.test(&["--format=json"]).out, r#""skipped":"needs <v2>""#, r#"{"passed":1,"skipped":1}"#),
+        (folder.read("j.xml"), "<skipped message=\"needs &lt;v2", "skipped=\"1\""),
+        (folder.read("html/index.html"), "a: needs &lt;v2", "1 of 2 cases passed, 1 skipped"),
+        (folder.read("s.md"), "a: needs <v2>", "1 of 2 cases passed, 1 skipped"),
+    ] {
+        assert!(report.contains(reason) && report.contains(count), "{report}");
+    }
+    assert_eq!(folder.test(&["--accept"]).code, 0);
+    assert!(folder.has("snapshots/a/transcript.txt"));
+}
+
+#[test]
+fn a_suite_of_skipped_scripts_is_undecided() {
+    let folder = Folder::with(&[
+        ("a.txt", SKIPPED),
+        ("b.yaml", "---\n# master test: skip slow\nsteps: []\n"),
+        ("c.txt", "\u{feff}// master test: skip slow\r\n"),
+    ]);
+    assert_eq!([folder.test(&[]).code, folder.test(&["--shard=1/2"]).code], [5, 0]);
+}
+
+#[test]
+fn other_comments_skip_nothing() {
+    for (start, has_notice) in [
+        ("# skip the election", false),
+        ("# skip", true),
+        ("# SKIP: slow", true),
+        ("# master test: skip ", true),
+        ("wait 1s\n# master test: skip slow", true),
+    ] {
+        let said = Folder::with(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
+        assert_eq!((said.code, said.out.contains("`# master test: skip REASON`")), (1, has_notice), "{start}");
+    }
+}
