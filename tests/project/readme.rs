@@ -10,13 +10,7 @@ use crate::support::python::search_path;
 
 const README: &str = include_str!("../../README.md");
 /// The files of the repository that the commands read.
-const FILES: [&str; 5] = [
-    "scripts/failover.yaml",
-    "snapshots/failover/transcript.txt",
-    "snapshots/failover/split.txt",
-    "examples/etcd.yaml",
-    "examples/disks/early-rename.txt",
-];
+const FILES: [&str; 3] = ["scripts/failover.yaml", "examples/etcd.yaml", "examples/disks/early-rename.txt"];
 
 /// Runs each command of the `console` blocks that is selected, and compares its output with the lines below it.
 fn check_commands(is_selected: impl Fn(&str) -> bool) {
@@ -47,6 +41,8 @@ fn run(command: &str) -> String {
         fs::create_dir_all(copy.parent().unwrap()).unwrap();
         fs::copy(root.join(file), copy).unwrap();
     }
+    let input = README.split_once("$ cat input.txt\n").unwrap().1.split_once("$ ").unwrap().0;
+    fs::write(directory.path().join("input.txt"), input).unwrap();
     let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
     let path = format!("{}:{}", programs.display(), search_path());
     let mut shell = Command::new("sh");
