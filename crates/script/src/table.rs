@@ -146,6 +146,8 @@ pub struct Script<A> {
     pub remarks: Remarks,
     /// Warnings about keys and values that were probably not meant as they are written.
     pub warnings: DoubtfulWords,
+    /// Whether the statements result from `param`, `repeat` or `include`.
+    pub is_expanded: bool,
 }
 
 impl<A> Script<A> {
@@ -192,6 +194,8 @@ pub struct ParsedCommand<A> {
     pub console: Option<NodeReference>,
     /// Whether the command is written in the short form `NODES: TEXT` of [`LineTyping`].
     pub is_typed_line: bool,
+    /// The file, line and round of a repeated or included command, in words.
+    pub origin: Option<Box<str>>,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
     pub arguments: Box<[Option<String>]>,
     /// The roles that the arguments name, without those of a nested command.
