@@ -86,7 +86,7 @@ impl Diagnostic {
     }
 
     /// Returns the lines that are shown with the error.
-    fn lines(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn lines(&self) -> impl Iterator<Item = usize> {
         std::iter::once(self.place.line).chain(self.also.iter().map(|(place, _)| place.line))
     }
 }
@@ -95,11 +95,13 @@ impl Diagnostic {
 #[derive(Clone, Debug)]
 pub struct DiagnosticReport {
     source_name: String,
-    shown: Vec<Diagnostic>,
+    pub(super) shown: Vec<Diagnostic>,
     /// The number of errors, shown or not.
     pub(super) count: usize,
     /// The text of the lines that are shown, by their numbers.
-    lines: BTreeMap<usize, String>,
+    pub(super) lines: BTreeMap<usize, String>,
+    /// In an expanded script, the file and the number with which each of these lines is shown.
+    pub(super) written: BTreeMap<usize, (String, usize)>,
     /// Whether the script did not fit into memory. That is a failure of the machine, and the script may be correct.
     pub is_out_of_memory: bool,
 }
@@ -174,7 +176,8 @@ impl DiagnosticReport {
     #[must_use]
     pub fn brief(&self) -> String {
         let Some(error) = self.shown.first() else { return String::new() };
-        let report = title(Level::ERROR, &error.message) + &self.drawing(error, error.place.line.to_string().len());
+        let report = title(Level::ERROR, &error.message)
+            + &self.drawing(error, self.written(error.place.line).1.to_string().len());
         // The frame that is drawn around a line has lines with nothing but a bar.
         let says_something = |line: &&str| line.trim() != "|";
         report.lines().filter(says_something).collect::<Vec<_>>().join("\n")
@@ -182,7 +185,7 @@ impl DiagnosticReport {
 
     /// Returns the text of one error, drawn as compilers do, with a line end.
     fn report(&self, error: &Diagnostic) -> String {
-        let width = error.lines().max().map_or(1, |line| line.to_string().len());
+        let width = error.lines().map(|line| self.written(line).1).max().map_or(1, |line| line.to_string().len());
         let mut report = title(Level::ERROR, &error.message);
         report.push_str(&self.origin(error.place, width));
         report.push_str(&self.drawing(error, width));
@@ -201,8 +204,13 @@ impl DiagnosticReport {
     fn origin(&self, place: SourceSpan, width: usize) -> String {
         let before = self.lines.get(&place.line).and_then(|line| line.get(..place.start));
         let column = before.map_or(place.start, |before| before.chars().count()) + 1;
-        let name: String = self.source_name.chars().map(|c| if c.is_control() { '?' } else { c }).collect();
-        format!("{:width$}--> {name}:{}:{}\n", "", place.line, column)
+        let (name, line) = self.written(place.line);
+        let name: String = name.chars().map(|c| if c.is_control() { '?' } else { c }).collect();
+        format!("{:width$}--> {name}:{line}:{column}\n", "")
+    }
+
+    fn written(&self, line: usize) -> (&str, usize) {
+        self.written.get(&line).map_or((&self.source_name, line), |(name, line)| (name, *line))
     }
 
     /// Draws the line with its caret and label, and the help below it.
@@ -212,7 +220,8 @@ impl DiagnosticReport {
             let excerpt = Excerpt::of(line, error.place.range());
             let label = (!error.label.is_empty()).then_some(error.label.as_str());
             let annotation = AnnotationKind::Primary.span(excerpt.marked).label(label);
-            let snippet = Snippet::source(excerpt.text).line_start(error.place.line).annotation(annotation);
+            let snippet =
+                Snippet::source(excerpt.text).line_start(self.written(error.place.line).1).annotation(annotation);
             group = group.element(snippet);
         }
         if let Some(help) = &error.help {
@@ -221,7 +230,7 @@ impl DiagnosticReport {
         if group.is_empty() {
             return String::new();
         }
-        indented(&RENDERER.render(&[group]), width - error.place.line.to_string().len())
+        indented(&RENDERER.render(&[group]), width - self.written(error.place.line).1.to_string().len())
     }
 }
 
@@ -324,6 +333,13 @@ impl Diagnostics {
         let shown = self.into_kept();
         let wanted: BTreeSet<_> = shown.iter().flat_map(Diagnostic::lines).collect();
         let lines = source.lines_of(&wanted);
-        DiagnosticReport { source_name: source.name.clone(), shown, count, lines, is_out_of_memory }
+        DiagnosticReport {
+            source_name: source.name.clone(),
+            shown,
+            count,
+            lines,
+            written: BTreeMap::new(),
+            is_out_of_memory,
+        }
     }
 }

@@ -47,6 +47,12 @@ impl DoubtfulWords {
         self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
 
+    pub(super) fn change_lines(&mut self, change: impl Fn(usize) -> usize) {
+        for place in self.0.values_mut() {
+            place.line = change(place.line);
+        }
+    }
+
     /// Returns the warnings in the order of the script.
     pub fn gaps(&self) -> impl Iterator<Item = Gap> {
         let mut places: Vec<_> = self.0.values().collect();

@@ -1,5 +1,5 @@
 //! Parses scripts, in lines or in YAML, into statements. It leaves out what commands do (the table's function type is a
-//! parameter), whether a node is alive (known only when a script runs), and I/O.
+//! parameter), whether a node is alive (known only when a script runs), and all I/O except reading included files.
 //!
 //! A caller reads a [`Source`] and passes it to [`parse`] with a [`Table`] of commands. The interactive prompt keeps
 //! one [`LineParser`] and passes lines one by one. The table alone defines the syntax of a line: its entries list the
@@ -14,15 +14,18 @@
 //! 4. If a line has an error, it is parsed again with ordinary spaces and quotes in place of look-alikes, and without
 //!    invisible characters. In the keys and values of a correct line such characters stay, with a
 //!    [warning](DoubtfulWords).
-//! 5. Time and memory grow linearly with the length of the script, however many errors it has.
+//! 5. Time and memory grow linearly with the length of the expanded script, however many errors it has.
 
 mod arguments;
+mod assignment;
 mod command;
 mod completion;
 mod consoles;
 mod diagnostic;
+mod directives;
 mod doubtful_words;
 mod excerpt;
+mod expansion;
 mod names;
 mod nearest;
 mod notation;
@@ -42,20 +45,24 @@ mod yaml;
 mod tests;
 
 pub use arguments::*;
+pub use assignment::Assignment;
 pub use command::{CommandInfo, ConsoleForm, ConsoleShape, Nested, Phase, Topic};
 pub use completion::{LineCompletion, UsedKeys};
 pub use consoles::{Consoles, LineReader};
 pub use diagnostic::{Diagnostic, DiagnosticReport};
+pub use directives::{DIRECTIVES, find_directive};
 pub use doubtful_words::{DoubtfulWords, without_punctuation};
+pub use expansion::{format_source, included_files, matrix};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};
-pub use parser::{LineParser, parse};
+pub use parser::{LineParser, parse, parse_with};
 pub use reference::{NodeReference, Numbering, Role, SourceSpan, Target};
 pub use remarks::Remarks;
 pub use source::Source;
 pub use table::{Entry, LineTyping, ParsedCommand, Script, Statement, Table};
 pub use usage::hint_in_yaml;
+pub use yaml::schema;
 
 /// Writes a script in lines or in YAML. Parsing the result gives the same commands and the same comments.
 #[must_use]

@@ -21,6 +21,7 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 use crate::arguments::{ArgumentReader, ParsedLine};
 use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
+use crate::directives::{find_directive, meant_directive};
 use crate::doubtful_words::DoubtfulWords;
 use crate::excerpt::{boundary_before, in_backquotes};
 use crate::names::{JoinedNode, KnownNames, NewNames, NodeId};
@@ -36,7 +37,9 @@ use crate::source::{FIRST_LINE, LinesBeforeTyping, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
 use crate::words::{SPACES, TypedCommand, command_name, command_separator};
-use crate::yaml;
+use crate::{expansion, yaml};
+
+pub(super) use typed_lines::comment_start;
 
 /// The deepest nesting of commands in one line.
 const NESTING_DEPTH: usize = 8;
@@ -49,6 +52,27 @@ const NESTING_DEPTH: usize = 8;
 /// # Errors
 /// If no attempt succeeds, returns the errors of the attempt with the fewest.
 pub fn parse<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
+    parse_with(table, source, |_| Vec::new())
+}
+
+/// Parses a script as [`parse`] does, and gives its statements to `check`.
+///
+/// # Errors
+/// The syntax errors, or else those that `check` finds.
+pub fn parse_with<A>(
+    table: &'static Table<A>,
+    source: &Source,
+    check: impl FnOnce(&[Statement<A>]) -> Vec<Diagnostic>,
+) -> Result<Script<A>, DiagnosticReport> {
+    if !source.assignments.is_empty() || expansion::has_directives(table, source) {
+        return expansion::parse(table, source, check);
+    }
+    let script = parse_without_directives(table, source)?;
+    let errors = check(&script.statements);
+    if errors.is_empty() { Ok(script) } else { Err(DiagnosticReport::gather(source, errors)) }
+}
+
+fn parse_without_directives<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
     let errors = match parse_source_verbatim(table, source) {
         Ok(script) => return Ok(script),
         Err(report) if report.is_out_of_memory => return Err(report),
@@ -86,11 +110,12 @@ fn parse_source_verbatim<A>(table: &'static Table<A>, source: &Source) -> Result
     if parser.diagnostics.count() > 0 {
         let mut diagnostics = std::mem::take(&mut parser.diagnostics);
         // Only now is it known which of the unknown nodes join on later lines.
-        diagnostics.explain_unknown_ids(|error, (id, wanted)| parser.explain_unknown_id(error, id, wanted));
+        diagnostics
+            .explain_unknown_ids(|error, (id, wanted)| parser.explain_unknown_id(error, id, wanted, |line| line));
         return Err(diagnostics.into_report(source));
     }
     let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
-    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings })
+    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings, is_expanded: false })
 }
 
 /// Parses lines one by one, and keeps the names that they define and the order of their commands.
@@ -104,9 +129,9 @@ pub struct LineParser<A: 'static> {
     /// The standalone node at whose console all lines are typed, if there is one.
     pub(super) console: Option<NodeName>,
     order: ScriptOrder,
-    diagnostics: Diagnostics,
+    pub(super) diagnostics: Diagnostics,
     /// The byte in the last line at which the comment after its command begins.
-    comment: Option<usize>,
+    pub(super) comment: Option<usize>,
     /// Whether the last line defined a name, which may change the meaning of later lines.
     has_defined: bool,
 }
@@ -246,7 +271,7 @@ impl<A> LineParser<A> {
     }
 
     /// Parses a line. Errors are added to the diagnostics.
-    fn read_line(&mut self, line: SourceLine<'_>) -> Option<Statement<A>> {
+    pub(super) fn read_line(&mut self, line: SourceLine<'_>) -> Option<Statement<A>> {
         if self.ended() {
             return None;
         }
@@ -301,6 +326,9 @@ impl<A> LineParser<A> {
             self.find_at_console(typed, node)?
         } else if let Some(found) = self.table.entry(name.text, name.range.end) {
             found
+        } else if let Some(error) = misplaced_directive(typed) {
+            self.diagnostics.add(|| error);
+            return None;
         } else {
             self.report_unknown_command(typed);
             return None;
@@ -346,6 +374,7 @@ impl<A> LineParser<A> {
             typed_name: found.typed_name,
             console,
             is_typed_line: false,
+            origin: None,
             arguments: arguments.into(),
             roles: roles.into(),
             message_types: message_types.into(),
@@ -505,19 +534,40 @@ impl<A> LineParser<A> {
     }
 
     /// Explains an error about an unknown node if the node joins on a later line. Only valid at the end of the script.
-    fn explain_unknown_id(&self, error: &mut Diagnostic, id: NodeId, wanted: Option<NodeKind>) {
+    /// `number` converts the line of a place to the number that the user sees.
+    pub(super) fn explain_unknown_id(
+        &self,
+        error: &mut Diagnostic,
+        id: NodeId,
+        wanted: Option<NodeKind>,
+        number: impl Fn(usize) -> usize,
+    ) {
         let Some(&JoinedNode { name, place, .. }) = self.known.nodes.find(id, wanted) else { return };
         if place.line > error.place.line {
-            error.help =
-                Some(format!("the node joins later, on line {}; a node must join before it is used", place.line));
+            error.help = Some(format!(
+                "the node joins later, on line {}; a node must join before it is used",
+                number(place.line)
+            ));
             error.also = Some((place, format!("node {} joins as a {} here", self.known.nodes.text(name), name.kind)));
         }
     }
 }
 
+/// Returns the error for a directive where none is expanded, or for a guess at one.
+fn misplaced_directive(TypedCommand { line, name, .. }: &TypedCommand<'_>) -> Option<Diagnostic> {
+    let help = meant_directive(name.text, &line.text[name.range.end..], line.is_mapped())?;
+    let message = match find_directive(name.text) {
+        Some(_) => format!("`{}` is not allowed here", name.text),
+        None => format!("unknown command `{}`", name.text),
+    };
+    let at_prompt = "`param`, `repeat` and `include` work only in scripts; run one with `master SCRIPT`";
+    let error = Diagnostic::new(message, line.place(name.range.clone()));
+    Some(error.help(if line.is_at_prompt() { at_prompt } else { &help }))
+}
+
 /// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
 /// line may have a command.
-fn remark(line: &str) -> Option<Option<&str>> {
+pub(super) fn remark(line: &str) -> Option<Option<&str>> {
     match line.trim_matches(SPACES) {
         "" => Some(None),
         text if begins_comment(text)
@@ -530,17 +580,17 @@ fn remark(line: &str) -> Option<Option<&str>> {
     }
 }
 
-fn without_control_characters(text: &str) -> String {
+pub(super) fn without_control_characters(text: &str) -> String {
     text.chars().filter(|c| !is_control_except_tab(*c)).collect()
 }
 
 /// Returns a comment without its mark.
-fn without_mark(comment: &str) -> &str {
+pub(super) fn without_mark(comment: &str) -> &str {
     comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim()
 }
 
 /// Returns whether a line is short enough and has no control characters. If not, that is reported.
-fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
+pub(super) fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
     let (text, limit) = (line.text, limits::SCRIPT_LINE_BYTES);
     if text.len() > limit {
         diagnostics.add(|| {

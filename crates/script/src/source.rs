@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
 use splitbrain_core::base::limits;
 
+use crate::assignment::Assignment;
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
 use crate::notation::Notation;
 use crate::reference::SourceSpan;
@@ -22,6 +23,8 @@ pub struct Source {
     pub name: String,
     /// The notation of the script. It is detected from the text, unless the user sets it.
     pub notation: Notation,
+    /// The values that override the defaults of its parameters.
+    pub assignments: Vec<Assignment>,
     pub(super) text: String,
 }
 
@@ -45,7 +48,7 @@ impl Source {
             let what = format!("this file is {what}, not a script");
             return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
         }
-        Ok(Self { notation: Notation::of_file(&name, &text), name, text })
+        Ok(Self { notation: Notation::of_file(&name, &text), text, ..Self::empty(name) })
     }
 
     /// Returns the source with look-alikes of spaces and quotes replaced and invisible characters removed, in the lines
@@ -60,14 +63,15 @@ impl Source {
         let numbered = (1..).zip(self.text.split_inclusive('\n'));
         let text =
             numbered.map(|(line, text)| if lines.contains_key(&line) { typed(text) } else { text.into() }).collect();
-        let source = Self { name: self.name.clone(), notation: self.notation, text };
+        let source =
+            Self { name: self.name.clone(), notation: self.notation, assignments: self.assignments.clone(), text };
         (!lines.is_empty()).then_some((source, LinesBeforeTyping(lines)))
     }
 
     /// Returns a source without lines, to which a prompt adds the lines that are typed.
     #[must_use]
     pub fn empty(name: impl Into<String>) -> Self {
-        Self { name: name.into(), notation: Notation::Lines, text: String::new() }
+        Self { name: name.into(), notation: Notation::Lines, assignments: Vec::new(), text: String::new() }
     }
 
     /// Appends a line, which is given without its line end.
@@ -134,7 +138,7 @@ fn too_long(name: String, bytes: &[u8]) -> DiagnosticReport {
     let number = memchr::memchr_iter(b'\n', kept).count() + 1;
     let shown = bytes.len().min(limits::SCRIPT_BYTES + limits::QUOTED_BYTES);
     let text = String::from_utf8_lossy(&bytes[..shown]).into_owned();
-    let source = Source { name, notation: Notation::Lines, text };
+    let source = Source { text, ..Source::empty(name) };
     let place = SourceSpan { line: number, start: 0, end: 0 };
     let message = format!("the script is longer than {} bytes", limits::SCRIPT_BYTES);
     // The error cannot give the length of the script, since nothing is read beyond the limit.
@@ -155,7 +159,7 @@ fn not_utf8(name: String, bytes: &[u8]) -> DiagnosticReport {
     // Replacing invalid bytes with U+FFFD changes neither line ends nor the text before the first such byte of a line,
     // so that all places stay right.
     let text = String::from_utf8_lossy(bytes).into_owned();
-    diagnostics.into_report(&Source { name, notation: Notation::Lines, text })
+    diagnostics.into_report(&Source { text, ..Source::empty(name) })
 }
 
 fn wrong_byte(number: usize, line: &[u8], start: usize) -> Diagnostic {

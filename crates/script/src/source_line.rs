@@ -5,12 +5,16 @@
 //!
 //! Deliberately missing: the meaning of the words.
 
+mod replacement;
+
 use std::ops::Range;
 
 use crate::command::{CommandInfo, ConsoleForm};
 use crate::quoting::json_string;
 use crate::reference::SourceSpan;
 use crate::usage::hint_in_yaml;
+
+pub(super) use replacement::{Replacements, part_of, replaced};
 
 /// One command as a line.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +35,8 @@ pub(super) enum LineOrigin<'t> {
     Prompt,
     /// The line was composed from the parts of a script in YAML.
     Mapped(&'t MappedLine),
+    /// The line is part of a script in lines, with the values of its parameters and counters.
+    Expanded(&'t MappedLine),
     /// The line was typed at the console of a standalone node.
     Standalone,
 }
@@ -81,7 +87,7 @@ impl<'t> SourceLine<'t> {
             LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Standalone => {
                 SourceSpan { line: self.number, start: range.start, end: range.end }
             }
-            LineOrigin::Mapped(mapped) => mapped.place(range),
+            LineOrigin::Mapped(mapped) | LineOrigin::Expanded(mapped) => mapped.place(range),
         }
     }
 
@@ -91,13 +97,14 @@ impl<'t> SourceLine<'t> {
         let (usage, example) = match (console, self.origin) {
             (None, LineOrigin::Mapped(mapped)) if mapped.is_typed_line => ("NODES: TEXT".to_owned(), "s1: put a 1"),
             (None, LineOrigin::Mapped(_)) => return hint_in_yaml(command),
-            (None, LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Standalone) => {
+            (None, LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt | LineOrigin::Standalone) => {
                 (command.usage(), command.example)
             }
             (Some(console), LineOrigin::Standalone) => (command.usage_by_hand(console), console.example_by_hand()),
-            (Some(console), LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Mapped(_)) => {
-                (command.usage_at(console, command.name), console.example)
-            }
+            (
+                Some(console),
+                LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt | LineOrigin::Mapped(_),
+            ) => (command.usage_at(console, command.name), console.example),
         };
         format!("usage: {usage}\nexample: {example}")
     }
@@ -115,6 +122,10 @@ pub(super) struct MappedLine {
     parts: Vec<(Range<usize>, SourceSpan)>,
     /// The keys and values that are not single words, each with the byte at which its placeholder begins.
     data: Vec<(usize, String)>,
+    /// The bytes at which the other keys and values begin.
+    plain_data: Vec<usize>,
+    /// The step as YAML in one line, if it contains `$`, for the formatter.
+    pub(super) step: Option<String>,
     /// Whether a part of the line was refused and is missing. That was reported, so the line must not be executed.
     pub(super) is_refused: bool,
     /// Whether the line is the long form of `NODES: TEXT`, in either notation.

@@ -1,6 +1,7 @@
 //! Writes the usage line and example of a command, for lines, consoles and YAML.
 
 use crate::command::{CommandInfo, ConsoleForm, ConsoleShape, Phase};
+use crate::directives::directive_in_yaml;
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::quoting::json_string;
 
@@ -50,6 +51,9 @@ impl CommandInfo {
 
 /// Returns the usage and an example of a command in YAML.
 pub fn hint_in_yaml(command: &CommandInfo) -> String {
+    if let Some(hint) = directive_in_yaml(command.name) {
+        return hint.to_owned();
+    }
     let name = name_in_yaml(command.name);
     let pairs: Vec<_> = command.parameters.iter().map(pair_in_usage).collect();
     let usage = if pairs.is_empty() { name.to_owned() } else { format!("{name}: {{{}}}", pairs.join(", ")) };

@@ -19,6 +19,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::excerpt::{boundary_before, in_backquotes};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
+use crate::source_line::part_of;
 use crate::usage::is_null;
 use crate::yaml::syntax_errors::explain;
 
@@ -67,10 +68,7 @@ impl Text {
     /// Returns the place of these bytes of the value, or of the whole scalar if the document has the value in another
     /// form.
     pub(super) fn part(&self, range: Range<usize>) -> SourceSpan {
-        if self.place.range().len() != self.text.len() {
-            return self.place;
-        }
-        SourceSpan { start: self.place.start + range.start, end: self.place.start + range.end, ..self.place }
+        part_of(self.place, &self.text, range)
     }
 }
 
@@ -152,7 +150,11 @@ impl<'t> Reader<'_, 't> {
             let (event, span) = event.map_err(|error| {
                 let place = self.lines.place(&Span::empty(*error.marker()));
                 let (line, bracket) = (self.lines.line(place.line), self.brackets.last().copied());
-                self.diagnostics.add(|| explain(error.kind(), line, place, bracket));
+                let mut error = explain(error.kind(), line, place, bracket);
+                if line.contains("${") {
+                    error = error.more_help("inside `[…]` and `{…}`, write `$name`, or quote the string: \"${name}\"");
+                }
+                self.diagnostics.add(|| error);
                 Unreadable
             })?;
             match event {

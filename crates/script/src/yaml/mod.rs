@@ -22,6 +22,7 @@
 
 mod document;
 mod print;
+mod schema;
 mod steps;
 mod syntax_errors;
 
@@ -33,7 +34,8 @@ use crate::remarks::LineRemarks;
 use crate::source_line::MappedLine;
 use crate::table::Table;
 
-pub(super) use print::print;
+pub(super) use print::{list, print, step};
+pub use schema::schema;
 
 /// Converts a script in YAML to lines, one for each step. Also returns its comments and blank lines, by line.
 pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostics) -> (Vec<MappedLine>, LineRemarks) {

@@ -78,7 +78,7 @@ impl Printer {
 }
 
 /// Returns a step without the `- ` of a list.
-fn step<A>(statement: &Statement<A>) -> String {
+pub(crate) fn step<A>(statement: &Statement<A>) -> String {
     if let Some([nodes, text]) = statement.typed_line() {
         return format!("{}: {}", flow_scalar(nodes), flow_scalar(text));
     }
@@ -142,7 +142,7 @@ fn pairs<A>(statement: &Statement<A>) -> String {
 }
 
 /// Returns words as a list: `[c1, color, blue]`.
-fn list<'w>(words: impl Iterator<Item = &'w str>) -> String {
+pub(crate) fn list<'w>(words: impl Iterator<Item = &'w str>) -> String {
     format!("[{}]", words.map(flow_scalar).collect::<Vec<_>>().join(", "))
 }
 

@@ -8,6 +8,7 @@
 //! Deliberately missing: the meaning of the words, which is determined when the line is parsed.
 
 mod data;
+mod directives;
 mod links;
 
 use splitbrain_core::base::NodeName;
@@ -16,6 +17,7 @@ use splitbrain_core::base::identity::parse_number;
 use crate::arguments::expected_one_of;
 use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::directives::{NAMES, PARAM, directive_in_yaml, meant_directive};
 use crate::excerpt::in_backquotes;
 use crate::names::names_nodes;
 use crate::nearest::nearest;
@@ -27,6 +29,8 @@ use crate::source_line::MappedLine;
 use crate::table::{Table, in_quotes};
 use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, flow_scalar, hint_in_yaml, key_in_yaml};
 use crate::yaml::document::{Content, Entry, Node, Text};
+
+pub(super) use links::link_keys;
 
 /// The name of the step with a line at a console.
 pub(super) const AT: &str = "at";
@@ -52,7 +56,7 @@ struct StepWriter<'w, A> {
 }
 
 impl<A> StepWriter<'_, A> {
-    /// Converts a whole script: first `cluster`, then `network`, then `steps`, in whichever order the document has
+    /// Converts a whole script: first `param`, then `cluster`, then `network`, then `steps`, in whichever order the document has
     /// them.
     fn script(&mut self, root: &Node) {
         let help = || format!("the top-level keys are `cluster`, `network` and `steps`, as in:\n{SKELETON}");
@@ -64,9 +68,14 @@ impl<A> StepWriter<'_, A> {
                 return self.refuse(root.place, what, "expected cluster:, network: or steps:", help());
             }
         };
-        for Entry { key, .. } in entries.iter().filter(|entry| !SECTIONS.contains(&entry.key.text.as_str())) {
+        for Entry { key, value } in entries.iter().filter(|entry| !SECTIONS.contains(&entry.key.text.as_str())) {
+            if key.text == PARAM {
+                self.directive(key, value);
+                continue;
+            }
             let Some(command) = self.table.find(&key.text) else {
-                self.refuse_key("at the top level of the script", key, &SECTIONS, &help());
+                let help = meant_directive(&key.text, "", true).unwrap_or_else(help);
+                self.refuse_key("at the top level of the script", key, &SECTIONS, &help);
                 continue;
             };
             let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
@@ -95,7 +104,9 @@ impl<A> StepWriter<'_, A> {
                 Content::Map { entries, .. } if !entries.is_empty() => &entries[0].key,
                 _ => continue,
             };
-            if self.table.find(&name.text).is_some_and(|command| !is_about_the_network(command)) {
+            if NAMES.contains(&name.text.as_str())
+                || self.table.find(&name.text).is_some_and(|command| !is_about_the_network(command))
+            {
                 let names = self.table.commands().filter(|command| is_about_the_network(command));
                 let names: Vec<_> = names.map(|command| command.name).collect();
                 let what = format!("`{}` is not a network command", name.text);
@@ -112,6 +123,7 @@ impl<A> StepWriter<'_, A> {
                 for node in nodes {
                     match self.named(node) {
                         Some((name, Some(value))) if name.text == Phase::BLOCK => self.block(name, value),
+                        Some((name, Some(value))) if NAMES.contains(&name.text.as_str()) => self.directive(name, value),
                         Some((name, value)) => self.step(name, value),
                         None => {}
                     }
@@ -138,10 +150,11 @@ impl<A> StepWriter<'_, A> {
                     let what = "a step must contain one command, but this step is empty";
                     self.refuse(node.place, what, "a command is missing", STEP_HELP);
                 }
-                [_, second, ..] => {
+                [first, second, ..] => {
                     let what = "a step must contain one command, but this step has several";
                     let help = "start a new step with `- `, or indent the parameters of the first command";
-                    self.refuse(second.key.place, what, "not expected here", format!("{help}\n{STEP_HELP}"));
+                    let usage = directive_in_yaml(&first.key.text).unwrap_or(STEP_HELP);
+                    self.refuse(second.key.place, what, "not expected here", format!("{help}\n{usage}"));
                 }
             },
             other => {
@@ -168,6 +181,9 @@ impl<A> StepWriter<'_, A> {
     fn step(&mut self, name: &Text, value: Option<&Node>) {
         self.line = MappedLine::default();
         self.command(name, value);
+        if self.line.text.contains('$') {
+            self.line.step = value.map(|value| directives::flow_pair(name, value));
+        }
         // A refused step still needs a part, from which its line gets its place.
         if self.line.text.is_empty() {
             self.line.push("", name.place);
@@ -180,7 +196,7 @@ impl<A> StepWriter<'_, A> {
         if name.text == AT {
             return self.at_console(name, value);
         }
-        if names_nodes(&name.text)
+        if (names_nodes(&name.text) || name.text.contains('$'))
             && let Some(Node { content: Content::Text(typed), .. }) = value
         {
             return self.console_line(name, typed);
@@ -201,6 +217,14 @@ impl<A> StepWriter<'_, A> {
         match (&value.content, found) {
             (Content::Null, _) => self.refuse_nothing(name, value, found),
             (Content::Refused, _) => self.line.is_refused = true,
+            (_, None) if name.text.contains('$') => {
+                self.refuse(
+                    name.place,
+                    "a key with `$` must name a node",
+                    "expected a console line after this",
+                    STEP_HELP,
+                );
+            }
             // The arguments of an unknown command cannot be checked; reading the line reports the name.
             (_, None) => {}
             (Content::Text(text), Some(command)) => match command.parameters.as_slice() {
@@ -570,7 +594,11 @@ impl<A> StepWriter<'_, A> {
 /// Returns whether a node of the document names a node or a role.
 fn names_node(node: &Node) -> bool {
     let Content::Text(Text { text, .. }) = &node.content else { return false };
-    parse_number(text).is_some() || text.parse::<NodeName>().is_ok() || Role::of(text).is_some()
+    // `s$i` is a node, but a bare `$name` may be any argument.
+    text.strip_prefix(['s', 'n', 'c']).is_some_and(|rest| rest.starts_with('$'))
+        || parse_number(text).is_some()
+        || text.parse::<NodeName>().is_ok()
+        || Role::of(text).is_some()
 }
 
 /// Returns whether a command changes links and nothing else.

@@ -2,14 +2,13 @@
 
 use crate::command::CommandInfo;
 use crate::parameter::Syntax;
-use crate::quoting::is_word;
 use crate::yaml::document::{Content, Node, Text};
 use crate::yaml::steps::StepWriter;
 
 impl<A> StepWriter<'_, A> {
     /// Appends a key or value.
     pub(super) fn datum(&mut self, Text { text, place }: &Text) {
-        if is_word(text) { self.line.push(text, *place) } else { self.line.push_datum(text, *place) }
+        self.line.push_key_or_value(text, *place);
     }
 
     /// Appends a list of the form `[get, CLIENT, KEY, ==, VALUE]`, which may begin with `not`, and may go on with

@@ -17,16 +17,21 @@ const BETWEEN: &str = "between";
 const TYPE: &str = "type";
 const NEXT: &str = "next";
 
+/// Returns the keys of this module that a command takes.
+pub(crate) fn link_keys(command: &CommandInfo) -> &'static [&'static str] {
+    match command.parameters.first().map(|first| first.syntax) {
+        Some(Syntax::Links | Syntax::LinkEnd) => &[FROM, TO, BETWEEN],
+        Some(Syntax::Messages) => &[FROM, TO, BETWEEN, TYPE, NEXT],
+        _ => &[],
+    }
+}
+
 impl<A> StepWriter<'_, A> {
     /// Appends the links that a command begins with, if the entries name them by the keys of this module. Returns those
     /// of the keys that the command takes.
     pub(super) fn links_by_name(&mut self, command: &CommandInfo, entries: &[Entry]) -> &'static [&'static str] {
         let Some(first) = command.parameters.first() else { return &[] };
-        let keys: &[&str] = match first.syntax {
-            Syntax::Links | Syntax::LinkEnd => &[FROM, TO, BETWEEN],
-            Syntax::Messages => &[FROM, TO, BETWEEN, TYPE, NEXT],
-            _ => return &[],
-        };
+        let keys = link_keys(command);
         let given = |name: &str| entries.iter().find(|entry| entry.key.text == name);
         let taken = |name: &str| if keys.contains(&name) { given(name) } else { None };
         let Some(any) = keys.iter().find_map(|key| given(key)) else { return keys };

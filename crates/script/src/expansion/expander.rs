@@ -1,0 +1,371 @@
+//! Walks through the files of a script, and executes their directives.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use splitbrain_core::base::input_text::first_disguised;
+use splitbrain_core::base::limits;
+
+use crate::assignment::Assignment;
+use crate::command::Phase;
+use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
+use crate::directives::{MAX_COMBINATIONS, MAX_EXPANDED_LINES, MAX_EXPANSION_DEPTH, REPEAT, meant_directive};
+use crate::excerpt::in_backquotes;
+use crate::expansion::bindings::Bindings;
+use crate::expansion::origins::{ExpansionFrame, Origins};
+use crate::expansion::template::{ItemKind, Template, TemplateItem};
+use crate::nearest::nearest;
+use crate::parser::{LineParser, comment_start, without_mark};
+use crate::reference::SourceSpan;
+use crate::remarks::LineRemarks;
+use crate::source::{FIRST_LINE, Source};
+use crate::source_line::{LineOrigin, SourceLine, replaced};
+use crate::table::{Statement, Table};
+
+/// The longest file with directives, or included file. Its lines are all kept in memory, as those of YAML are.
+const MAX_TEMPLATE_BYTES: usize = limits::YAML_BYTES;
+
+/// The errors that end an expansion, because later lines would only have errors that follow from them.
+type Expanded<T = ()> = Result<T, Vec<Diagnostic>>;
+
+/// The state of an expansion, and its result.
+pub(super) struct Expander<A: 'static> {
+    pub parser: LineParser<A>,
+    pub main: Rc<Template>,
+    pub statements: Vec<Statement<A>>,
+    pub origins: Origins,
+    /// All comments and blank lines of the main script.
+    pub remarks: LineRemarks,
+    /// For the index of each command of the main script: the index of its first statement, and its length without its
+    /// comment.
+    pub commands: BTreeMap<usize, (usize, usize)>,
+    pub matrix: Vec<Vec<Assignment>>,
+    pub included: BTreeSet<PathBuf>,
+    bindings: Bindings,
+    /// The file and line that declare each parameter.
+    declarations: BTreeMap<String, (String, usize)>,
+    files: BTreeMap<PathBuf, Rc<Template>>,
+    /// The canonical paths of the files that are being expanded.
+    open_files: Vec<PathBuf>,
+    /// The items whose errors were reported, by file name and index.
+    reported: BTreeSet<(String, usize)>,
+    /// The lines in which look-alikes are replaced, by file name and number.
+    retyped: BTreeSet<(String, usize)>,
+    lines: usize,
+    bytes: usize,
+}
+
+impl<A> Expander<A> {
+    /// Expands a script. If lines with look-alikes of spaces or quotes have errors, tries again without those.
+    pub fn run(table: &'static Table<A>, source: &Source) -> Self {
+        let first = Self::attempt(table, source, BTreeSet::new());
+        match first.result() {
+            Err(report) if report.lines.values().any(|line| first_disguised(line).is_some()) => {
+                let second = Self::attempt(table, source, report.written.into_values().collect());
+                if second.result().is_ok() { second } else { first }
+            }
+            Ok(()) | Err(_) => first,
+        }
+    }
+
+    /// Returns the errors so far.
+    pub fn result(&self) -> Result<(), DiagnosticReport> {
+        if self.parser.diagnostics.count() == 0 {
+            return Ok(());
+        }
+        let mut errors = self.parser.diagnostics.clone();
+        let number = |line| self.origins.written(line).1;
+        errors.explain_unknown_ids(|error, (id, wanted)| self.parser.explain_unknown_id(error, id, wanted, number));
+        Err(self.origins.report(&self.main, errors))
+    }
+
+    fn attempt(table: &'static Table<A>, source: &Source, retyped: BTreeSet<(String, usize)>) -> Self {
+        let (main, errors) = read_template(table, source, &retyped);
+        let frame = ExpansionFrame { file: Rc::clone(&main), include: None, context: "".into(), depth: 0 };
+        let mut expander = Self {
+            parser: LineParser::new(table),
+            remarks: main.remarks.clone(),
+            main,
+            statements: Vec::new(),
+            origins: Origins::default(),
+            commands: BTreeMap::new(),
+            matrix: vec![Vec::new()],
+            included: BTreeSet::new(),
+            bindings: Bindings::default(),
+            declarations: BTreeMap::new(),
+            files: BTreeMap::new(),
+            open_files: fs::canonicalize(&source.name).into_iter().collect(),
+            reported: BTreeSet::new(),
+            retyped,
+            lines: 0,
+            bytes: 0,
+        };
+        let result = expander.expand_file(&frame, errors).and_then(|()| expander.check_parameters(&frame));
+        for error in result.err().unwrap_or_default() {
+            expander.parser.diagnostics.add(|| error);
+        }
+        expander.remarks.sort_by_key(|(line, _)| *line);
+        expander
+    }
+
+    /// Expands a file, unless reading it has found `errors`.
+    fn expand_file(&mut self, frame: &ExpansionFrame, mut errors: Vec<Diagnostic>) -> Expanded {
+        if errors.is_empty() {
+            self.bindings.is_active |= frame.file.declares_names();
+            return self.expand(frame, frame.file.all());
+        }
+        for error in &mut errors {
+            error.place = self.origins.add(frame, error.place);
+            if let Some((also, _)) = &mut error.also {
+                *also = self.origins.add(frame, *also);
+            }
+        }
+        Err(errors)
+    }
+
+    fn expand(&mut self, frame: &ExpansionFrame, mut items: Range<usize>) -> Expanded {
+        while let Some(index) = items.next()
+            && !self.parser.ended()
+        {
+            let item = &frame.file.lines[index];
+            let place = self.origins.add(frame, item.place());
+            self.check_limits(frame, item, place)?;
+            match &item.kind {
+                ItemKind::Command => self.command(frame, index)?,
+                ItemKind::Param { name, values } => self.declare(frame, name, values, place)?,
+                ItemKind::Include { path } => self.include(frame, path, place)?,
+                ItemKind::Repeat { times, counter, end } => {
+                    self.repeat(frame, times, counter.as_deref(), index + 1..*end, place)?;
+                    items.start = end + 1;
+                }
+                ItemKind::RepeatEnd | ItemKind::Invalid => unreachable!("only files without errors are expanded"),
+            }
+        }
+        Ok(())
+    }
+
+    fn check_limits(&mut self, frame: &ExpansionFrame, item: &TemplateItem, place: SourceSpan) -> Expanded {
+        self.lines += 1;
+        self.bytes += item.line.text.len() + std::mem::take(&mut self.bindings.inserted_bytes);
+        if self.lines > MAX_EXPANDED_LINES || self.bytes > limits::SCRIPT_BYTES {
+            let message =
+                format!("the script expands to more than {MAX_EXPANDED_LINES} lines or {} bytes", limits::SCRIPT_BYTES);
+            return refuse(message, place, "repeat less often; for many operations, use `workload`");
+        }
+        if frame.depth > MAX_EXPANSION_DEPTH {
+            let help = format!("the maximum depth is {MAX_EXPANSION_DEPTH}");
+            return refuse("`repeat` and `include` are nested too deeply", place, help);
+        }
+        Ok(())
+    }
+
+    fn command(&mut self, frame: &ExpansionFrame, index: usize) -> Expanded {
+        let (item, is_yaml) = (&frame.file.lines[index], frame.file.is_yaml());
+        let mut line = item.line.clone();
+        line.change_places(|place| self.origins.add(frame, place));
+        let line = line.with_replacements(|text, place| {
+            let comment = if is_yaml { None } else { comment_start(text) };
+            let place = comment.map_or(place, |end| SourceSpan { end, ..place });
+            self.bindings.replacements(&text[..comment.unwrap_or(text.len())], place).map_err(|error| vec![*error])
+        })?;
+        let origin = if is_yaml { LineOrigin::Mapped(&line) } else { LineOrigin::Expanded(&line) };
+        let Some(statement) = self.parse(SourceLine::new(line.place(0..0).line, &line.text, origin), frame, index)
+        else {
+            return Ok(());
+        };
+        let name = statement.command.name;
+        if matches!(statement.command.phase, Phase::Block | Phase::BlockEnd) && item.name() != name {
+            return refuse(
+                format!("`{name}` cannot come from a parameter"),
+                statement.place,
+                format!("write `{name}`"),
+            );
+        }
+        if frame.include.is_none() && !self.commands.contains_key(&index) {
+            let text = &item.line.text;
+            let comment = if is_yaml { None } else { self.parser.comment.map(|at| line.place(at..at).start) };
+            self.remarks.extend(comment.map(|at| (item.place().line, Some(without_mark(&text[at..]).into()))));
+            self.commands.insert(index, (self.statements.len(), comment.unwrap_or(text.len())));
+        }
+        self.statements.push(statement);
+        Ok(())
+    }
+
+    /// Parses an expanded line. If its item had errors in an earlier round, it only defines its names.
+    fn parse(&mut self, line: SourceLine<'_>, frame: &ExpansionFrame, index: usize) -> Option<Statement<A>> {
+        let (item, before) = ((frame.file.source.name.clone(), index), self.parser.diagnostics.count());
+        let earlier = self.reported.contains(&item).then(|| std::mem::take(&mut self.parser.diagnostics));
+        self.parser.comment = None;
+        let statement = self.parser.read_line(line);
+        if let Some(earlier) = earlier {
+            self.parser.diagnostics = earlier;
+        } else if self.parser.diagnostics.count() > before {
+            self.reported.insert(item);
+        }
+        statement
+    }
+
+    /// Returns the argument of a directive with the values of its names.
+    fn substitute(&mut self, text: &str, place: SourceSpan) -> Expanded<String> {
+        Ok(replaced(text, &self.bindings.replacements(text, place).map_err(|error| vec![*error])?))
+    }
+
+    fn declare(&mut self, frame: &ExpansionFrame, name: &str, values: &[String], place: SourceSpan) -> Expanded {
+        let is_included = frame.include.is_some();
+        if is_included && values.len() > 1 {
+            return refuse("an included file cannot list several values", place, "list them in the main script");
+        }
+        // A file that is included again computes its default again, which may depend on a counter.
+        let (here, earlier) = (self.origins.written(place.line), self.declarations.get(name));
+        if self.bindings.values.contains_key(name) && !(is_included && earlier == Some(&here)) {
+            let is_overridden = is_included && earlier.is_none_or(|(file, _)| *file != here.0);
+            let help = "declare it once, before any `include` that gives it a default";
+            return if is_overridden { Ok(()) } else { refuse(format!("`{name}` is already declared"), place, help) };
+        }
+        if values.len() > 1 {
+            self.extend_matrix(name, values, place)?;
+        }
+        self.declarations.insert(name.to_owned(), here);
+        let default = self.substitute(&values[0], place)?;
+        let assigned = self.main.source.assignments.iter().find(|assignment| assignment.name == name);
+        self.bindings.values.insert(name.to_owned(), assigned.map_or(default, |assigned| assigned.value.clone()));
+        Ok(())
+    }
+
+    fn extend_matrix(&mut self, name: &str, values: &[String], place: SourceSpan) -> Expanded {
+        if self.matrix.len() * values.len() > MAX_COMBINATIONS {
+            let message = format!("the parameters have more than {MAX_COMBINATIONS} combinations");
+            return refuse(message, place, "list fewer values");
+        }
+        if values.iter().map(|value| value.to_lowercase()).collect::<BTreeSet<_>>().len() < values.len() {
+            let help = "values become directory names, so each must be unique, ignoring letter case";
+            return refuse(format!("`{name}` lists a value twice"), place, help);
+        }
+        if values.iter().any(|value| value.contains('$')) {
+            return refuse("a list of values cannot contain `$`", place, "write the values out");
+        }
+        for combination in std::mem::take(&mut self.matrix) {
+            for value in values {
+                let assignment = Assignment { name: name.to_owned(), value: value.clone() };
+                self.matrix.push([combination.as_slice(), &[assignment]].concat());
+            }
+        }
+        Ok(())
+    }
+
+    fn repeat(
+        &mut self,
+        frame: &ExpansionFrame,
+        times: &str,
+        counter: Option<&str>,
+        body: Range<usize>,
+        place: SourceSpan,
+    ) -> Expanded {
+        let text = self.substitute(times, place)?;
+        let Some(times) = text.parse().ok().filter(|times| (1..MAX_EXPANDED_LINES).contains(times)) else {
+            let message = format!("{} is not a count from 1 to {}", in_backquotes(&text), MAX_EXPANDED_LINES - 1);
+            return refuse(message, place, meant_directive(REPEAT, "", frame.file.is_yaml()).unwrap_or_default());
+        };
+        if let Some(name) = counter.filter(|name| self.bindings.values.contains_key(*name)) {
+            return refuse(format!("`{name}` is already declared"), place, "give the counter another name");
+        }
+        for round in 1..=times {
+            self.bindings.values.extend(counter.map(|name| (name.to_owned(), round.to_string())));
+            self.expand(&frame.inside(&format!("round {round} of {times}")), body.clone())?;
+        }
+        if let Some(name) = counter {
+            self.bindings.values.remove(name);
+            self.bindings.used.remove(name);
+        }
+        Ok(())
+    }
+
+    fn include(&mut self, frame: &ExpansionFrame, path: &str, place: SourceSpan) -> Expanded {
+        let (name, line) = self.origins.written(place.line);
+        let path = Path::new(&name).parent().unwrap_or(Path::new("")).join(self.substitute(path, place)?);
+        let unreadable = |error: io::Error| {
+            let error = Diagnostic::new(format!("cannot include {}: {error}", path.display()), place);
+            vec![error.help("name a script, by a path relative to the including file")]
+        };
+        let canonical = fs::canonicalize(&path).map_err(unreadable)?;
+        if self.open_files.contains(&canonical) {
+            return refuse(format!("{} includes itself", path.display()), place, "to repeat commands, use `repeat`");
+        }
+        self.included.insert(canonical.clone());
+        let (file, errors) = match self.files.get(&path) {
+            Some(file) => (Rc::clone(file), Vec::new()),
+            None => {
+                let source = read_file(&path).map_err(unreadable)?;
+                self.bytes += source.text.len();
+                read_template(self.parser.table, &source, &self.retyped)
+            }
+        };
+        self.files.insert(path, Rc::clone(&file));
+        let include = Some(self.origins.in_main_script(place));
+        let inner = ExpansionFrame { file, include, ..frame.inside(&format!("included at {name}:{line}")) };
+        self.open_files.push(canonical);
+        self.expand_file(&inner, errors)?;
+        self.open_files.pop();
+        Ok(())
+    }
+
+    /// Refuses values that change nothing, since the run would not test what its user believes.
+    fn check_parameters(&mut self, frame: &ExpansionFrame) -> Expanded {
+        for item in &frame.file.lines {
+            if let ItemKind::Param { name, .. } = &item.kind
+                && !self.bindings.used.contains(name)
+            {
+                let (place, help) = (self.origins.add(frame, item.place()), format!("write `${name}` for its value"));
+                return refuse(format!("the parameter `{name}` is never used"), place, help);
+            }
+        }
+        let (place, mut seen) = (self.origins.add(frame, FIRST_LINE), BTreeSet::new());
+        for Assignment { name, .. } in &frame.file.source.assignments {
+            if !self.bindings.used.contains(name) {
+                let error = Diagnostic::new(format!("--set {name}: the script uses no such parameter"), place)
+                    .help(format!("declare it with `param`, and write `${name}` for its value"));
+                return Err(vec![error.did_you_mean(nearest(name, self.bindings.used.iter().map(String::as_str)))]);
+            }
+            if !seen.insert(name) {
+                return refuse(format!("--set {name} is given twice"), place, "a run has one value for a parameter");
+            }
+        }
+        Ok(())
+    }
+}
+
+fn refuse(message: impl Into<String>, place: SourceSpan, help: impl Into<String>) -> Expanded {
+    Err(vec![Diagnostic::new(message, place).help(help)])
+}
+
+fn read_template<A>(
+    table: &Table<A>,
+    source: &Source,
+    retyped: &BTreeSet<(String, usize)>,
+) -> (Rc<Template>, Vec<Diagnostic>) {
+    let mut errors = Diagnostics::default();
+    let source = if source.text.len() > MAX_TEMPLATE_BYTES {
+        let message = format!("with `param`, `repeat` or `include`, a file is limited to {MAX_TEMPLATE_BYTES} bytes");
+        errors.add(|| Diagnostic::new(message, FIRST_LINE));
+        Source::empty(&source.name)
+    } else {
+        let typed = source.as_typed(|line| retyped.contains(&(source.name.clone(), line)));
+        typed.map_or_else(|| source.clone(), |(typed, _)| typed)
+    };
+    (Rc::new(Template::read(table, source, &mut errors)), errors.into_kept())
+}
+
+fn read_file(path: &Path) -> io::Result<Source> {
+    // Opening a named pipe would block.
+    if !path.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    File::open(path)?.take(limits::SCRIPT_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    let source = Source::from_bytes(path.display().to_string(), bytes);
+    source.map_err(|report| io::Error::other(report.shown[0].message.clone()))
+}

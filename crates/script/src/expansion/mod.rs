@@ -1,0 +1,69 @@
+//! Expands `param`, `repeat` and `include`, and passes the resulting lines to the parser.
+//!
+//! Guarantees:
+//! 1. The result is a flat list of statements, whose canonical text needs no other file and no `--set`.
+//! 2. An error shows the line that the user wrote, once, however often that line is repeated.
+//! 3. The expansion is bounded in lines, bytes and depth.
+//!
+//! Deliberately missing: conditions, arithmetic, and values that are only known at run time.
+
+mod bindings;
+mod expander;
+mod formatter;
+mod origins;
+mod template;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::assignment::Assignment;
+use crate::diagnostic::{Diagnostic, DiagnosticReport};
+use crate::reference::SourceSpan;
+use crate::remarks::Remarks;
+use crate::source::{FIRST_LINE, Source};
+use crate::table::{Script, Statement, Table};
+
+use expander::Expander;
+pub use formatter::format_source;
+pub(super) use template::has_directives;
+
+/// Returns all combinations of the values of those parameters that list several. A script without such parameters has
+/// one combination, which is empty.
+#[must_use]
+pub fn matrix<A>(table: &'static Table<A>, source: &Source) -> Vec<Vec<Assignment>> {
+    if has_directives(table, source) { Expander::run(table, source).matrix } else { vec![Vec::new()] }
+}
+
+/// Returns the canonical paths of the files that a script includes, directly or not, even if its commands have errors.
+#[must_use]
+pub fn included_files<A>(table: &'static Table<A>, source: &Source) -> BTreeSet<PathBuf> {
+    if has_directives(table, source) { Expander::run(table, source).included } else { BTreeSet::new() }
+}
+
+/// Parses a script with directives. `check` finds further errors in its statements.
+pub(super) fn parse<A>(
+    table: &'static Table<A>,
+    source: &Source,
+    check: impl FnOnce(&[Statement<A>]) -> Vec<Diagnostic>,
+) -> Result<Script<A>, DiagnosticReport> {
+    let mut expander = Expander::run(table, source);
+    expander.result()?;
+    let mut seen = BTreeSet::new();
+    for error in check(&expander.statements) {
+        if seen.insert((expander.origins.written(error.place.line), error.message.clone())) {
+            expander.parser.diagnostics.add(|| error);
+        }
+    }
+    expander.result()?;
+    let Expander { mut parser, mut statements, origins, remarks, .. } = expander;
+    for statement in &mut statements {
+        let parsed = Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing");
+        parsed.origin = origins.describe(statement.place.line).map(Box::from);
+        statement.change_places(&|place| origins.in_main_script(place));
+    }
+    let mut warnings = parser.take_warnings();
+    warnings.change_lines(|line| origins.in_main_script(SourceSpan { line, ..FIRST_LINE }).line);
+    let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
+    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings, is_expanded: true })
+}

@@ -1,0 +1,228 @@
+//! One file as its author wrote it: directives, and lines that are not parsed yet.
+
+use std::ops::Range;
+
+use crate::assignment::check_value;
+use crate::command::Phase;
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::directives::{INCLUDE, NAMES, PARAM, REPEAT, is_name, leading_name, meant_directive};
+use crate::notation::Notation;
+use crate::parser::{is_readable, remark, without_control_characters, without_mark};
+use crate::reference::SourceSpan;
+use crate::remarks::LineRemarks;
+use crate::source::Source;
+use crate::source_line::{MappedLine, SourceLine};
+use crate::table::Table;
+use crate::words::{SPACES, SeparateParenthesis, Word, WordForm, Words, command_name};
+use crate::yaml;
+
+/// A file before expansion. All places are in that file.
+pub(super) struct Template {
+    pub source: Source,
+    pub lines: Vec<TemplateItem>,
+    /// The comments and blank lines, except for comments that follow a command in the line format.
+    pub remarks: LineRemarks,
+}
+
+/// A line, or a step in YAML.
+pub(super) struct TemplateItem {
+    pub line: MappedLine,
+    pub kind: ItemKind,
+}
+
+pub(super) enum ItemKind {
+    Command,
+    Param {
+        name: String,
+        values: Vec<String>,
+    },
+    Include {
+        path: String,
+    },
+    /// The body ends before the item with the index `end`.
+    Repeat {
+        times: String,
+        counter: Option<String>,
+        end: usize,
+    },
+    RepeatEnd,
+    /// A directive with an error, which was reported.
+    Invalid,
+}
+
+impl TemplateItem {
+    pub fn name(&self) -> &str {
+        first_word(&self.line.text)
+    }
+
+    pub fn place(&self) -> SourceSpan {
+        let text = &self.line.text;
+        self.line.place(text.len() - text.trim_start_matches(SPACES).len()..text.len())
+    }
+}
+
+fn first_word(line: &str) -> &str {
+    command_name(line, 0).map_or("", |name| name.text)
+}
+
+/// Returns whether a script has a directive. One that has none is parsed in less time and memory.
+pub(crate) fn has_directives<A>(table: &Table<A>, source: &Source) -> bool {
+    if !NAMES.iter().any(|name| source.text.contains(name)) {
+        return false;
+    }
+    let is_directive = |line: &str| NAMES.contains(&first_word(line));
+    match source.notation {
+        Notation::Lines => {
+            source.lines().take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
+        }
+        Notation::Yaml => {
+            yaml::read(table, &source.text, &mut Diagnostics::default()).0.iter().any(|line| is_directive(&line.text))
+        }
+    }
+}
+
+impl Template {
+    pub fn read<A>(table: &Table<A>, source: Source, errors: &mut Diagnostics) -> Self {
+        let (lines, remarks) = match source.notation {
+            Notation::Lines => split_lines(table, &source),
+            Notation::Yaml => yaml::read(table, &source.text, errors),
+        };
+        let mut template = Self { source, lines: Vec::new(), remarks };
+        for line in lines {
+            let mut item = TemplateItem { line, kind: ItemKind::Command };
+            if NAMES.contains(&item.name()) {
+                item.kind = template.read_directive(&item, errors).unwrap_or(ItemKind::Invalid);
+            }
+            template.lines.push(item);
+        }
+        template.match_blocks(errors);
+        template
+    }
+
+    pub fn is_yaml(&self) -> bool {
+        self.source.notation == Notation::Yaml
+    }
+
+    pub fn declares_names(&self) -> bool {
+        let declares = |kind: &_| matches!(kind, ItemKind::Param { .. } | ItemKind::Repeat { counter: Some(_), .. });
+        self.lines.iter().any(|item| declares(&item.kind))
+    }
+
+    pub fn all(&self) -> Range<usize> {
+        0..self.lines.len()
+    }
+
+    fn read_directive(&mut self, item: &TemplateItem, errors: &mut Diagnostics) -> Option<ItemKind> {
+        if item.line.is_refused || !is_readable(SourceLine::of_mapped(&item.line), errors) {
+            return None;
+        }
+        let (text, place) = (&item.line.text, item.place());
+        let head = command_name(text, 0)?;
+        let Some((kind, comment)) = parse_directive(text, &head) else {
+            let help = meant_directive(head.text, &text[head.range.end..], self.is_yaml());
+            errors
+                .add(|| Diagnostic { help, ..Diagnostic::new(format!("invalid arguments of `{}`", head.text), place) });
+            return None;
+        };
+        if let ItemKind::Param { values, .. } = &kind
+            && let Err(message) = values.iter().try_for_each(|value| check_value(value))
+        {
+            errors.add(|| Diagnostic::new(message, place));
+            return None;
+        }
+        self.remarks.extend(comment.map(|at| (place.line, Some(without_mark(&text[at..]).into()))));
+        Some(kind)
+    }
+
+    /// Finds the `end` of each `repeat`. A block must end in the file in which it begins.
+    fn match_blocks(&mut self, errors: &mut Diagnostics) {
+        let (mut open, mut unmatched) = (Vec::new(), Vec::new());
+        for index in self.all() {
+            let item = &self.lines[index];
+            let (name, place) = (item.name(), item.place());
+            if [REPEAT, Phase::BLOCK].contains(&name) {
+                open.push(index);
+            } else if name == PARAM && !open.is_empty() {
+                errors.add(|| Diagnostic::new("`param` is not allowed in a block", place).help("move it to the top"));
+            } else if name == Phase::BLOCK_END {
+                match open.pop() {
+                    Some(begin) => self.close(begin, index, errors),
+                    None => unmatched.push(place),
+                }
+            } else if let (ItemKind::Command, Some(head)) = (&item.kind, command_name(&item.line.text, 0))
+                && let Some(help) = meant_directive(name, &item.line.text[head.range.end..], self.is_yaml())
+            {
+                errors.add(|| Diagnostic::new(format!("unknown command `{name}`"), place).help(help));
+            }
+        }
+        // A wrong guess such as `for` or `done` explains why blocks do not match.
+        if errors.count() > 0 {
+            return;
+        }
+        for place in unmatched {
+            errors.add(|| Diagnostic::new("`end` has no matching `repeat` or `par` in this file", place));
+        }
+        for item in open.into_iter().map(|index| &self.lines[index]) {
+            let error = Diagnostic::new(format!("`{}` has no matching `end`", item.name()), item.place());
+            errors.add(|| error.label("the block starts here").help("close the block with `end` on its own line"));
+        }
+    }
+
+    fn close(&mut self, begin: usize, index: usize, errors: &mut Diagnostics) {
+        let ItemKind::Repeat { end, .. } = &mut self.lines[begin].kind else { return };
+        *end = index;
+        let item = &mut self.lines[index];
+        item.kind = ItemKind::RepeatEnd;
+        match remark(&item.line.text.trim_start()[Phase::BLOCK_END.len()..]) {
+            Some(comment) => self.remarks.extend(comment.map(|text| (item.place().line, Some(text.into())))),
+            None => errors.add(|| Diagnostic::new("`end` takes no arguments", item.place())),
+        }
+        if index == begin + 1 && errors.count() == 0 {
+            errors.add(|| Diagnostic::new("`repeat` contains no commands", self.lines[begin].place()));
+        }
+    }
+}
+
+fn split_lines<A>(table: &Table<A>, source: &Source) -> (Vec<MappedLine>, LineRemarks) {
+    let (mut lines, mut remarks, mut has_ended) = (Vec::new(), LineRemarks::new(), false);
+    for line in source.lines() {
+        if let Some(remark) = remark(line.text) {
+            remarks.push((line.number, remark.map(Box::from)));
+        } else if has_ended {
+            remarks.push((line.number, Some(without_control_characters(line.text.trim()).into())));
+        } else {
+            let mut mapped = MappedLine::default();
+            mapped.glue(line.text, line.place(0..line.text.len()));
+            lines.push(mapped);
+            has_ended = table.ends_script(line.text);
+        }
+    }
+    (lines, remarks)
+}
+
+/// Returns a directive, and the byte at which its comment begins.
+fn parse_directive(line: &str, head: &Word<'_>) -> Option<(ItemKind, Option<usize>)> {
+    let mut rest = &line[head.range.end..];
+    let name = leading_name(rest.trim_start_matches(SPACES));
+    if head.text == PARAM {
+        rest = rest.trim_start_matches(SPACES)[name.len()..].trim_start_matches(SPACES).strip_prefix('=')?;
+    }
+    let mut reader = Words::after(line, &Word::at(line.len() - rest.len(), ""), SeparateParenthesis::Word);
+    let words: Vec<_> = std::iter::from_fn(|| reader.next(WordForm::Text)).map(|word| word.text).collect();
+    let unquoted = |word: &str| word.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(word).to_owned();
+    let is_value = |word: &str| word.starts_with('"') || !word.contains(['|', '[']) && !word.ends_with(',');
+    let is_list = words.len() % 2 == 1
+        && words.chunks(2).all(|pair| is_value(pair[0]) && pair.get(1).is_none_or(|mark| *mark == "|"));
+    let kind = match (head.text, &words[..]) {
+        (PARAM, _) if is_list && is_name(name) => {
+            ItemKind::Param { name: name.to_owned(), values: words.iter().copied().step_by(2).map(unquoted).collect() }
+        }
+        (INCLUDE, [path]) => ItemKind::Include { path: unquoted(path) },
+        (REPEAT, [times]) => ItemKind::Repeat { times: unquoted(times), counter: None, end: 0 },
+        (REPEAT, [times, "as", counter]) if is_name(counter) => {
+            ItemKind::Repeat { times: unquoted(times), counter: Some((*counter).to_owned()), end: 0 }
+        }
+        _ => return None,
+    };
+    reader.error.is_none().then(|| (kind, reader.comment()))
+}

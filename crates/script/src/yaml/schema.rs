@@ -1,0 +1,113 @@
+//! Generates a JSON Schema for scripts in YAML from the command table.
+//!
+//! The schema checks the structure, the names of commands and their keys. Deliberately missing: the words within a
+//! string or list of arguments, which only the parser can check.
+
+use serde_json::{Map, Value, json};
+
+use crate::command::{CommandInfo, Phase};
+use crate::directives::{DIRECTIVES, INCLUDE, PARAM, REPEAT, REPEAT_KEYS};
+use crate::notation::SECTIONS;
+use crate::parameter::{Parameter, Syntax};
+use crate::reference::Role;
+use crate::table::Table;
+use crate::usage::{key_in_yaml, name_in_yaml};
+use crate::yaml::steps::{AT, AT_KEYS, link_keys};
+
+/// Scripts read every scalar as a string, but validators see the types of YAML.
+const SCALAR: [&str; 3] = ["string", "number", "boolean"];
+const WORDS: [&str; 4] = ["string", "number", "boolean", "array"];
+const NAME_PATTERN: &str = "^[A-Za-z][A-Za-z0-9_]*$";
+
+/// Returns the schema, in draft 7, which editors support best.
+#[must_use]
+pub fn schema<A>(table: &Table<A>) -> Value {
+    let (mut commands, mut bare) = (Map::new(), Vec::new());
+    for command in table.commands().chain(&*DIRECTIVES).filter(|command| command.phase != Phase::BlockEnd) {
+        for name in command.names().map(name_in_yaml) {
+            if command.phase != Phase::Block && command.parameters.iter().all(|parameter| parameter.is_optional) {
+                bare.push(name);
+            }
+            let mut schema = arguments(command);
+            schema["description"] = format!("{}\n\n{}", command.summary, command.usage()).into();
+            commands.insert(name.to_owned(), schema);
+        }
+    }
+    let keys = AT_KEYS.iter().map(|key| ((*key).to_owned(), json!({"type": SCALAR}))).collect();
+    commands.insert(AT.to_owned(), mapping(Value::Object(keys), &AT_KEYS));
+    let node = format!("([snc]?[0-9]+|{})", Role::EVERY.map(Role::word).join("|"));
+    let (consoles, [cluster, network, steps]) = (format!("^{node}(,{node})*$|[$]"), SECTIONS);
+    let command = |name: &str| json!({"$ref": format!("#/definitions/command/properties/{name}")});
+    json!({
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "title": "splitbrain script",
+        "type": "object",
+        "properties": {PARAM: command(PARAM), cluster: command(cluster), network: step_list(), steps: step_list()},
+        "additionalProperties": false,
+        "definitions": {
+            "step": {"anyOf": [{"$ref": "#/definitions/command"}, {"enum": bare}, containing("[$]")]},
+            "command": {
+                "type": "object",
+                "minProperties": 1,
+                "maxProperties": 1,
+                "properties": commands,
+                "patternProperties": {consoles: {"type": SCALAR}},
+                "additionalProperties": false,
+            },
+        },
+    })
+}
+
+/// Returns the schema of the value after a command's name.
+fn arguments(command: &CommandInfo) -> Value {
+    let [times, counter, body] = REPEAT_KEYS;
+    match command.name {
+        Phase::BLOCK => step_list(),
+        INCLUDE => json!({"type": SCALAR}),
+        PARAM => json!({
+            "type": "object",
+            "propertyNames": {"pattern": NAME_PATTERN},
+            "additionalProperties": {"type": WORDS, "items": {"type": SCALAR}, "minItems": 1},
+        }),
+        REPEAT => {
+            let count = json!({"type": ["integer", "string"], "minimum": 1});
+            mapping(json!({times: count, counter: containing(NAME_PATTERN), body: step_list()}), &[times, body])
+        }
+        _ => {
+            let links = link_keys(command).iter().map(|key| ((*key).to_owned(), json!({"type": WORDS})));
+            let own = command.parameters.iter().map(|parameter| (key_in_yaml(parameter), argument(parameter)));
+            let unnamed = match command.parameters.as_slice() {
+                [] => json!({"type": "array", "maxItems": 0}),
+                [only] if only.syntax == Syntax::Command => json!({"anyOf": [argument(only), {"type": "array"}]}),
+                _ => json!({"type": WORDS}),
+            };
+            json!({"anyOf": [mapping(Value::Object(links.chain(own).collect()), &[]), unnamed]})
+        }
+    }
+}
+
+fn argument(parameter: &Parameter) -> Value {
+    let choices: Vec<_> = parameter.choices.iter().filter_map(|choice| choice.split(' ').next()).collect();
+    match parameter.syntax {
+        // A nested command may be a whole line.
+        Syntax::Command => json!({"anyOf": [{"$ref": "#/definitions/step"}, containing(" ")]}),
+        Syntax::Text | Syntax::Datum => json!({"type": SCALAR}),
+        // Editors offer examples as completions. An enumeration would refuse the spellings that help does not list.
+        _ if !choices.is_empty() => json!({"type": WORDS, "examples": choices}),
+        _ => json!({"type": WORDS}),
+    }
+}
+
+fn mapping(properties: Value, required: &[&str]) -> Value {
+    let mut schema = json!({"type": "object", "required": required, "additionalProperties": false});
+    schema["properties"] = properties;
+    schema
+}
+
+fn step_list() -> Value {
+    json!({"type": "array", "items": {"$ref": "#/definitions/step"}})
+}
+
+fn containing(pattern: &str) -> Value {
+    json!({"type": "string", "pattern": pattern})
+}
