@@ -23,11 +23,7 @@ pub fn parse_checked(
     source: &Source,
     check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>,
 ) -> Result<Script, DiagnosticReport> {
-    let script = script::parse(&TABLE, source)?;
-    match check(&script.statements) {
-        diagnostics if diagnostics.is_empty() => Ok(script),
-        diagnostics => Err(DiagnosticReport::gather(source, diagnostics)),
-    }
+    script::parse_with(&TABLE, source, check)
 }
 
 /// Returns the errors of a script. `chosen` is the protocol of the command line, which takes precedence over the

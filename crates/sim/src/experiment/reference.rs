@@ -3,7 +3,7 @@
 use splitbrain_core::base::wrap::{wrapped, wrapped_line};
 use splitbrain_core::wire::{Request, Response};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
-use splitbrain_script::{CommandInfo, Phase, SKELETON, Topic, hint_in_yaml, nearest};
+use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, SKELETON, Topic, find_directive, hint_in_yaml, nearest};
 
 use crate::experiment::commands::TABLE;
 
@@ -31,7 +31,7 @@ pub fn reference_at_prompt() -> String {
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
     let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "", HELP_WIDTH);
-    for command in TABLE.commands() {
+    for command in TABLE.commands().chain(&*DIRECTIVES) {
         text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
         text.push_str(&paragraph(command.summary, "      ", HELP_WIDTH));
         if !command.aliases.is_empty() {
@@ -45,7 +45,9 @@ fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
 #[must_use]
 pub fn reference_sections(width: usize) -> Vec<(&'static str, String)> {
     let syntax = ("SYNTAX", syntax_notes("For YAML, see `master help yaml`.", width));
-    std::iter::once(syntax).chain(TABLE.commands().map(|command| (command.name, describe(command, width)))).collect()
+    std::iter::once(syntax)
+        .chain(TABLE.commands().chain(&*DIRECTIVES).map(|command| (command.name, describe(command, width))))
+        .collect()
 }
 
 fn syntax_notes(in_yaml: &str, width: usize) -> String {
@@ -99,7 +101,7 @@ pub fn reference_of_topic(name: &str) -> Option<String> {
 }
 
 fn commands_of(topic: Topic) -> impl Iterator<Item = &'static CommandInfo> {
-    TABLE.commands().filter(move |command| command.topic == topic)
+    TABLE.commands().chain(&*DIRECTIVES).filter(move |command| command.topic == topic)
 }
 
 /// Returns rows of two columns, no wider than a terminal, without a line break at the end.
@@ -141,6 +143,10 @@ Each step is one command:
 - fails: {put: [c1, x, 1]}                    must fail (! put c1 x 1)
 - par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start together
 - at: {console: s1, line: print bc}           at a console (s1: print bc)
+- repeat: {times: 3, as: i, steps: [...]}     $i counts from 1
+- include: common/setup.yaml                  the commands of another file
+
+The top-level key `param: {n: 3}` declares `$n`. `master schema` helps editors.
 
 Scalars are read as literal strings. Quote `null` and any string that contains
 brackets, quotes, `: ` or ` #`. Keys and values may be any string.
@@ -163,7 +169,7 @@ fn message_types() -> Vec<(String, Vec<&'static str>)> {
 #[must_use]
 pub fn reference_of(name: &str) -> Option<String> {
     let describe = |command| describe(command, HELP_WIDTH);
-    if let Some(command) = TABLE.find(name) {
+    if let Some(command) = TABLE.find(name).or_else(|| find_directive(name)) {
         return Some(describe(command));
     }
     let at_consoles = |command: &CommandInfo| command.consoles.iter().flat_map(|console| console.names);

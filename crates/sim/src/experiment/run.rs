@@ -324,6 +324,7 @@ impl Runner {
         if phase == Phase::End {
             return Ok(());
         }
+        self.experiment.note_origin(statement);
         // In a fault period, a search puts its own commands between the script's.
         if !statement.action.facts().may_precede_expected_exit && !self.experiment.fault_periods.is_open {
             report_held_exits(&mut self.experiment)?;
@@ -572,7 +573,8 @@ impl Runner {
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());
-                format!("{error}{hint}\n  while executing {}:{line}: {text}", self.script_name)
+                let origin = self.experiment.origin_note().map(|note| format!("\n  {note}")).unwrap_or_default();
+                format!("{error}{hint}\n  while executing {}:{line}: {text}{origin}", self.script_name)
             }
             None => format!("{error}{hint}\n  at the end of the run"),
         }

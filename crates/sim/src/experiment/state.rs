@@ -13,6 +13,7 @@ mod hints;
 mod late_responses;
 mod node_commands;
 mod operations;
+mod origins;
 mod read_back;
 mod reports;
 mod service;
@@ -73,6 +74,8 @@ pub struct Experiment {
     pub evidence: Option<Evidence>,
     pub reports: Reports,
     pub gaps: GapLog,
+    /// The origin of the latest repeated or included command with each line and text.
+    origins: BTreeMap<(usize, String), Box<str>>,
     pub hints: Hints,
     /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
     pub checks_disk_option: bool,

@@ -121,7 +121,7 @@ impl Command for End {
         CommandInfo {
             name: "end",
             phase: Phase::BlockEnd,
-            summary: "Close a `par` block and wait for its commands to finish.",
+            summary: "Close a `repeat` block, or a `par` block and wait for its commands.",
             example: "end",
             scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
             ..CommandInfo::default()

@@ -20,7 +20,7 @@ const MAX_GAPS: usize = 1_000;
 #[derive(Default)]
 pub struct GapLog {
     /// Standard error, and the name of the script.
-    output: Option<(Sink, String)>,
+    pub(super) output: Option<(Sink, String)>,
     /// In the order in which they were reported.
     pub listed: Vec<Gap>,
     known: BTreeSet<Gap>,
@@ -139,6 +139,7 @@ impl Experiment {
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message).at(line));
-        self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })
+        self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })?;
+        self.print_origin(line)
     }
 }

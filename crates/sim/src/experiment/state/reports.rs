@@ -328,7 +328,8 @@ impl Experiment {
             text,
             kind: &kind,
             problems: &problems[..problems.len().min(Problem::MAX_SHOWN)],
-        })
+        })?;
+        self.print_origin(line)
     }
 
     /// Reports a finding if the blockchain of a server is broken.
