@@ -5,6 +5,7 @@ mod divergence;
 mod ending;
 pub mod folder;
 mod kinds;
+mod matrix;
 mod outcomes;
 mod pages;
 mod protocols;

@@ -34,6 +34,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
             paths: Vec::new(),
             filters: Vec::new(),
             protocol: None,
+            assignments: Vec::new(),
             shard: None,
         },
         program: PathBuf::from(env!("CARGO_BIN_EXE_master")),

@@ -1,5 +1,6 @@
-//! A case of a suite: a script under one protocol, and the directory of its golden files.
+//! A case of a suite: a script under one protocol and with one value for each parameter, and the directory of its golden files.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -7,8 +8,11 @@ use std::path::{Path, PathBuf};
 use splitbrain_core::base::limits;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
-use splitbrain_script::{CommandInfo, Source};
+use splitbrain_script::{Assignment, CommandInfo, Source};
 use splitbrain_sim::experiment::{Statement, TABLE, listed_protocols, own_program};
+
+use crate::folder::entries;
+use crate::matrix::directory_name;
 
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";
@@ -30,6 +34,8 @@ pub struct Case {
     pub golden: PathBuf,
     /// The protocol to run it under, if the script is for several.
     pub protocol: Option<&'static Protocol>,
+    /// The values of the parameters that list several. In the name and the directory they precede the protocol.
+    pub assignments: Vec<Assignment>,
 }
 
 impl Case {
@@ -38,20 +44,40 @@ impl Case {
     pub(super) fn new(scripts: &Path, snapshots: &Path, relative: &Path) -> Self {
         let stem = relative.with_extension("");
         let (name, golden) = (stem.display().to_string(), snapshots.join(stem));
-        Self { script: scripts.join(relative), name, golden, protocol: None }
+        Self { script: scripts.join(relative), name, golden, protocol: None, assignments: Vec::new() }
     }
 
     /// Returns the case of the script under `protocol`, which is one of several.
     pub(super) fn under(&self, protocol: &'static Protocol) -> Self {
         let name = format!("{} ({})", self.name, protocol.name);
-        Self { script: self.script.clone(), name, golden: self.golden.join(protocol.name), protocol: Some(protocol) }
+        Self { name, golden: self.golden.join(protocol.name), protocol: Some(protocol), ..self.clone() }
     }
 
-    /// Returns the path of the script, followed by its protocol if the script is for several.
+    /// Returns the case of the script with these values, which are one combination of its matrix.
+    fn with(&self, assignments: Vec<Assignment>) -> Self {
+        let mut case = Self { assignments, ..self.clone() };
+        if !case.assignments.is_empty() {
+            case.name += &case.shown_values();
+            case.golden.push(directory_name(&case.assignments));
+        }
+        case
+    }
+
+    fn shown_values(&self) -> String {
+        let values: Vec<_> = self.assignments.iter().map(Assignment::to_string).collect();
+        if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
+    }
+
+    /// Returns the arguments of `master` that set the parameters.
+    pub(super) fn set_options(&self) -> impl Iterator<Item = String> {
+        Assignment::options(&self.assignments)
+    }
+
+    /// Returns the path of the script, followed by its values, and by its protocol if the script is for several.
     #[must_use]
     pub fn shown(&self) -> String {
         let protocol = self.protocol.map(|protocol| format!(" ({})", protocol.name)).unwrap_or_default();
-        format!("{}{protocol}", self.script.display())
+        format!("{}{}{protocol}", self.script.display(), self.shown_values())
     }
 }
 
@@ -68,19 +94,26 @@ pub(super) fn may_be_script(path: &Path) -> bool {
     !is_script(path) && path.extension().and_then(|ending| ending.to_str()).is_some_and(is_one_of)
 }
 
-/// A script with the protocols that it runs under.
+/// A script with all its cases.
 pub(super) struct ScriptCases {
-    /// The case of the script without a chosen protocol.
+    /// The case of the script without chosen values or protocol.
     pub(super) base: Case,
+    /// The canonical paths of the files that it includes.
+    pub(super) included: BTreeSet<PathBuf>,
+    combinations: Vec<Combination>,
+}
+
+/// A script with one value for each parameter, and the protocols that it then runs under.
+struct Combination {
+    base: Case,
     /// The protocols that the script lists, or the default one. Empty if the servers run a user's program. `None` if the
     /// script cannot be read or has errors: it is one case then, whose run reports them.
     protocols: Option<Vec<&'static Protocol>>,
 }
 
-impl ScriptCases {
-    /// Reads the script of a case, to find its protocols.
-    pub(super) fn of(base: Case) -> Self {
-        let protocols = statements(&base.script).map(|statements| {
+impl Combination {
+    fn of(base: Case) -> Self {
+        let protocols = statements(&base).map(|statements| {
             let mut listed = listed_protocols(&statements);
             if listed.is_empty() && own_program(&statements).is_none() {
                 listed.extend(PROTOCOLS.first());
@@ -90,9 +123,7 @@ impl ScriptCases {
         Self { base, protocols }
     }
 
-    /// Returns all cases of the script, or only those of the protocol `wanted`. A script with errors is one case,
-    /// whichever protocol is wanted.
-    pub(super) fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
+    fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
         let is_wanted = |protocol: &&Protocol| wanted.is_none_or(|wanted| wanted.name == protocol.name);
         let Some(protocols) = &self.protocols else { return vec![self.base.clone()] };
         let are_wanted = protocols.iter().copied().filter(is_wanted);
@@ -102,10 +133,27 @@ impl ScriptCases {
             _ => are_wanted.map(|protocol| self.base.under(protocol)).collect(),
         }
     }
+}
+
+impl ScriptCases {
+    /// Reads the script of a case, to find its matrix, protocols and included files.
+    pub(super) fn of(base: Case) -> Self {
+        let matrix = source(&base).map_or_else(|| vec![Vec::new()], |source| script::matrix(&TABLE, &source));
+        let combinations: Vec<_> = matrix.into_iter().map(|values| Combination::of(base.with(values))).collect();
+        let sources = combinations.iter().filter_map(|combination| source(&combination.base));
+        let included = sources.flat_map(|source| script::included_files(&TABLE, &source)).collect();
+        Self { base, included, combinations }
+    }
+
+    /// Returns all cases of the script, or only those of the protocol `wanted`. A combination with errors is one case,
+    /// whichever protocol is wanted.
+    pub(super) fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
+        self.combinations.iter().flat_map(|combination| combination.cases(wanted)).collect()
+    }
 
     /// Returns whether the script can be parsed.
     pub(super) fn is_sound(&self) -> bool {
-        self.protocols.is_some()
+        self.combinations.iter().all(|combination| combination.protocols.is_some())
     }
 
     /// Returns whether a transcript was accepted for one of the script's cases.
@@ -116,43 +164,53 @@ impl ScriptCases {
     /// Returns the directories of the script's golden files. For a script with errors these are all directories that it
     /// could have, so that a typo in it does not make its golden files look unused.
     pub(super) fn goldens(&self) -> Vec<PathBuf> {
-        let mut cases = self.cases(None);
-        if self.protocols.is_none() {
-            cases.extend(PROTOCOLS.iter().map(|protocol| self.base.under(protocol)));
+        let mut goldens: Vec<_> = self.cases(None).into_iter().map(|case| case.golden).collect();
+        if !self.is_sound() {
+            let mut directories = entries(&self.base.golden).unwrap_or_default();
+            directories.retain(|path| path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'=')));
+            for directory in directories.into_iter().chain([self.base.golden.clone()]) {
+                goldens.extend(PROTOCOLS.iter().map(|protocol| directory.join(protocol.name)));
+                goldens.push(directory);
+            }
         }
-        cases.into_iter().map(|case| case.golden).collect()
+        goldens
     }
 }
 
 /// Returns whether a script has expectations, or takes snapshots.
-pub(super) fn has_checks(script: &Path) -> bool {
-    has_command(script, |command| command.is_check)
+pub(super) fn has_checks(case: &Case) -> bool {
+    has_command(case, |command| command.is_check)
 }
 
 /// Returns whether a run that reaches the end of the script may still fail without a golden file.
-pub(super) fn can_fail(script: &Path) -> bool {
-    has_command(script, |command| command.is_check || command.must_succeed)
+pub(super) fn can_fail(case: &Case) -> bool {
+    has_command(case, |command| command.is_check || command.must_succeed)
 }
 
 /// Returns whether a script runs a user's program, which fails the run if it does not start or if it exits.
-pub(super) fn runs_program(script: &Path) -> bool {
-    statements(script).is_some_and(|statements| own_program(&statements).is_some())
+pub(super) fn runs_program(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| own_program(&statements).is_some())
 }
 
 /// Returns whether servers of a script communicate over TCP or UDP.
-pub(super) fn has_network(script: &Path) -> bool {
-    statements(script).is_some_and(|statements| {
+pub(super) fn has_network(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| {
         statements.iter().any(|one| one.action.node_spec().is_some_and(|spec| spec.network.is_some()))
     })
 }
 
-fn has_command(script: &Path, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
+fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
     let holds = |statement: &Statement| statement.and_nested().any(|statement| is_sought(statement.command));
-    statements(script).is_some_and(|statements| statements.iter().any(holds))
+    statements(case).is_some_and(|statements| statements.iter().any(holds))
 }
 
 /// Returns the statements of a script, or `None` if it cannot be read or has an error.
-fn statements(path: &Path) -> Option<Vec<Statement>> {
+fn statements(case: &Case) -> Option<Vec<Statement>> {
+    Some(script::parse(&TABLE, &source(case)?).ok()?.statements)
+}
+
+fn source(case: &Case) -> Option<Source> {
+    let path = &case.script;
     // Opening a named pipe blocks until somebody writes to it.
     if !fs::metadata(path).ok()?.is_file() {
         return None;
@@ -160,8 +218,9 @@ fn statements(path: &Path) -> Option<Vec<Statement>> {
     // One byte over the limit is enough to know that it is exceeded.
     let (bound, mut bytes) = (limits::SCRIPT_BYTES as u64 + 1, Vec::new());
     File::open(path).ok()?.take(bound).read_to_end(&mut bytes).ok()?;
-    let source = Source::from_bytes(path.display().to_string(), bytes).ok()?;
-    Some(script::parse(&TABLE, &source).ok()?.statements)
+    let mut source = Source::from_bytes(path.display().to_string(), bytes).ok()?;
+    source.assignments.clone_from(&case.assignments);
+    Some(source)
 }
 
 #[cfg(test)]
@@ -173,7 +232,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.txt");
         fs::write(&path, text).unwrap();
-        let protocols = ScriptCases::of(Case::new(folder.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
+        let protocols = Combination::of(Case::new(folder.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
         protocols.map(|protocols| protocols.iter().map(|protocol| protocol.name).collect())
     }
 

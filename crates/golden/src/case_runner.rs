@@ -219,7 +219,7 @@ impl CaseRunner<'_> {
         let (mut files, printed) = (std::mem::take(&mut run.files), run.printed.take());
         let golden = read(&outcome.case.golden.join(TRANSCRIPT))?;
         let transcript = files.remove(TRANSCRIPT).flatten();
-        let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case.script);
+        let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case);
         outcome.golden = match (&golden, self.suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
@@ -229,7 +229,7 @@ impl CaseRunner<'_> {
                 return Ok(files);
             }
             // On a machine without a supervisor, the times in a transcript are those of the wall clock.
-            (None, None) if has_network(&outcome.case.script) => GoldenKind::Printed,
+            (None, None) if has_network(&outcome.case) => GoldenKind::Printed,
             (None, None) => GoldenKind::Transcript,
         };
         let held = match outcome.golden {
@@ -372,6 +372,7 @@ impl CaseRunner<'_> {
         command
             .arguments(&self.suite.run_options)
             .script(&case.script)
+            .arguments(case.set_options())
             .optional("--protocol", case.protocol.map(|protocol| protocol.name))
     }
 }
@@ -390,14 +391,14 @@ fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Findin
         GoldenKind::Expectations => GoldenFault::ChecksNothing,
         GoldenKind::Printed
             if prints_nothing
-                && !runs_program(&outcome.case.script)
+                && !runs_program(&outcome.case)
                 && findings.iter().all(|one| one.what.difference().is_none()) =>
         {
             GoldenFault::PrintsNothing
         }
         GoldenKind::Printed | GoldenKind::Transcript => return None,
     };
-    (!can_fail(&outcome.case.script)).then_some(fault)
+    (!can_fail(&outcome.case)).then_some(fault)
 }
 
 fn is_difference(finding: &Finding) -> bool {

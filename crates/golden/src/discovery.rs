@@ -12,9 +12,11 @@ use std::{fs, io};
 
 use splitbrain_core::base::{Shard, SystemError, ToolError};
 use splitbrain_protocols::Protocol;
+use splitbrain_script::Assignment;
 
 use crate::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::folder::entries;
+use crate::matrix::narrow;
 
 /// Which scripts to run.
 pub struct ScriptSelection {
@@ -28,6 +30,8 @@ pub struct ScriptSelection {
     pub filters: Vec<String>,
     /// Selects only the cases of this protocol.
     pub protocol: Option<&'static Protocol>,
+    /// Selects only the cases with these values of parameters.
+    pub assignments: Vec<Assignment>,
     /// Selects only the cases of this shard.
     pub shard: Option<Shard>,
 }
@@ -50,7 +54,7 @@ pub(super) struct FoundScripts {
 /// A path is absent, outside the directory of scripts, or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
-    let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
+    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, shard } = selection;
     let named = paths.iter().map(|path| relative_path(path, scripts)).collect::<Result<Vec<_>, _>>()?;
     let found = all_scripts(scripts, snapshots)?;
     let case = |script: &PathBuf| Case::new(scripts, snapshots, script);
@@ -71,7 +75,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     }
     let is_named = |script: &Path| named.is_empty() || named.iter().any(|path| script.starts_with(path));
     // Paths that were named may cover all scripts, so this does not depend on whether any were named.
-    let is_everything = all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none();
+    let is_everything =
+        all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none() && assignments.is_empty();
     // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
     let reports_strays = is_everything && shard.is_none_or(|shard| shard.index() == 1);
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
@@ -88,6 +93,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
         return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
+    narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());

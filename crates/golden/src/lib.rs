@@ -31,6 +31,7 @@ mod evidence;
 mod folder;
 mod header;
 mod holes;
+mod matrix;
 mod message_count;
 mod mode;
 mod outcome;

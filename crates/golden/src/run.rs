@@ -117,6 +117,7 @@ impl RunStarter<'_> {
         command.arg("--record").arg(record);
         command.arg("--parent").arg(std::process::id().to_string());
         command.args(&self.suite.run_options);
+        command.args(case.set_options());
         command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
         if revision != Revision::Latest {
             command.args(["--revision", revision.name()]);

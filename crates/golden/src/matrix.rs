@@ -1,0 +1,68 @@
+//! Selects cases by the directives of their scripts: the values of `param`, and the files that `include` names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::ToolError;
+use splitbrain_script::Assignment;
+
+use crate::case::{Case, ScriptCases};
+
+/// Removes the cases of files that `scripts` include, and those that lack one of the `wanted` values.
+pub(super) fn narrow<'s>(
+    cases: &mut Vec<Case>,
+    scripts: impl Iterator<Item = &'s ScriptCases>,
+    wanted: &[Assignment],
+) -> Result<(), ToolError> {
+    let scripts: Vec<_> = scripts.collect();
+    refuse_shared_directory(cases, &scripts)?;
+    let is_in = |files: &BTreeSet<_>, script: &ScriptCases| {
+        !files.is_empty() && script.base.script.canonicalize().is_ok_and(|path| files.contains(&path))
+    };
+    let included = scripts.iter().flat_map(|script| script.included.clone()).collect();
+    // Files that only include each other must run, or nobody would see their error.
+    let roots = scripts.iter().filter(|script| !is_in(&included, script));
+    let fragments = roots.flat_map(|script| script.included.clone()).collect();
+    for script in scripts.iter().filter(|script| is_in(&fragments, script) && !script.has_golden()) {
+        cases.retain(|case| case.script != script.base.script);
+        if cases.is_empty() {
+            let path = script.base.script.display();
+            return Err(ToolError::usage(format!("{path} is included by another script; test that one")));
+        }
+    }
+    for assignment in wanted {
+        cases.retain(|case| case.assignments.contains(assignment));
+        if cases.is_empty() {
+            let Assignment { name, value } = assignment;
+            return Err(ToolError::usage(format!(
+                "no selected case has {assignment}; list the value, as in `param {name} = DEFAULT | {value}`, or run \
+                 the script without golden files: `master --set NAME=VALUE SCRIPT`"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the case `n=3` of a script `a.txt` meets a script `a/n=3.txt`.
+fn refuse_shared_directory(cases: &[Case], scripts: &[&ScriptCases]) -> Result<(), ToolError> {
+    let selected: BTreeMap<_, _> = cases.iter().map(|case| (&case.golden, case)).collect();
+    for other in scripts.iter().flat_map(|script| script.cases(None)) {
+        if let Some(case) = selected.get(&other.golden).filter(|case| case.assignments != other.assignments) {
+            let (one, other, golden) = (case.shown(), other.shown(), case.golden.display());
+            return Err(ToolError::usage(format!(
+                "{one} and {other} would share the golden directory {golden}; rename one of them"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. Bytes that are unsafe in file
+/// names are escaped as in URLs.
+pub(super) fn directory_name(assignments: &[Assignment]) -> String {
+    let escape = |byte: u8| {
+        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
+        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    };
+    let names: Vec<String> = assignments.iter().map(|one| one.to_string().bytes().map(escape).collect()).collect();
+    names.join(",")
+}
