@@ -65,6 +65,13 @@ pub enum MasterCommand {
     Run(RunArguments),
     /// Format a script, or convert it between plain text (one command per line) and YAML.
     Fmt(FormatArguments),
+    /// Print a JSON Schema for YAML scripts, for editors.
+    #[command(after_help = "Example:
+  master schema > splitbrain.schema.json
+
+Then start a script in scripts/ with this comment:
+  # yaml-language-server: $schema=../splitbrain.schema.json")]
+    Schema,
     /// Run scripts and compare their output with the expected output saved in golden files. With --accept, update the
     /// golden files.
     Test(TestArguments),

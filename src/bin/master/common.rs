@@ -17,7 +17,7 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
 use splitbrain_record::TRACE;
-use splitbrain_script::{Notation, Source, nearest};
+use splitbrain_script::{Assignment, Notation, Source, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
 use splitbrain_sim::experiment::TABLE;
 
@@ -50,6 +50,7 @@ pub fn read_source(
     path: Option<&Path>,
     notation: Option<Notation>,
     extent: Extent,
+    assignments: &[Assignment],
 ) -> Result<(Source, Vec<u8>), ToolError> {
     let name = name_of(path);
     let extent = if can_be_read_again(path) { Extent::Whole } else { extent };
@@ -67,6 +68,7 @@ pub fn read_source(
     let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
     let mut source = Source::from_bytes(name, bytes.clone())?;
     source.notation = notation.unwrap_or(source.notation);
+    source.assignments = assignments.to_vec();
     Ok((source, bytes))
 }
 

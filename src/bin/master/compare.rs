@@ -22,7 +22,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
     if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
         return Err(ToolError::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
     }
-    let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit)?;
+    let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters.set)?;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
     let protocols = match names.as_slice() {
         [] => protocols_to_compare(&script.statements),

@@ -23,7 +23,7 @@ use crate::search_progress::{ProgressLine, in_words};
 /// Tests the crash points of a script.
 pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
-    let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole)?;
+    let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole, &arguments.parameters.set)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
     let name = script.source_name.clone();
     let script = CrashScript::new(&script)?;

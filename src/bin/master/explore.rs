@@ -9,6 +9,7 @@ use splitbrain_explore::{
     Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSubject, SearchedPart, SeedRange,
 };
 use splitbrain_process::{WallLimit, listen_for_signals};
+use splitbrain_script::Assignment;
 use splitbrain_sim::experiment::{Script, check, parse_checked};
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
@@ -32,7 +33,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let (directory, removal) = scratch_directory(&interruption)?;
-    let script = arguments.script.as_deref().map(read_script).transpose()?;
+    let script = arguments.script.as_deref().map(|path| read_script(path, &arguments.set)).transpose()?;
     let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::Invalid)?;
     warn_of_useless(arguments, &subject);
     let part = searched_part(arguments, &subject, script.as_ref());
@@ -104,8 +105,8 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
     }
 }
 
-fn read_script(path: &Path) -> Result<Script, ToolError> {
-    let (source, _) = read_source(Some(path), None, Extent::Whole)?;
+fn read_script(path: &Path, assignments: &[Assignment]) -> Result<Script, ToolError> {
+    let (source, _) = read_source(Some(path), None, Extent::Whole, assignments)?;
     Ok(parse_checked(&source, |statements| check(statements, None))?)
 }
 
@@ -149,7 +150,7 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
             Some(bug) => explore.option("--plant", bug.name),
             None => explore.option("--protocol", servers.protocol.name),
         },
-        (_, Some(script), _) => explore.option("--script", script),
+        (_, Some(script), _) => explore.option("--script", script).arguments(Assignment::options(&arguments.set)),
         (_, None, run) => explore
             .optional("--run", run.as_ref())
             .optional("--gateway", gateway.as_ref())

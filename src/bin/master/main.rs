@@ -30,6 +30,7 @@ mod picture_watch;
 mod repeat;
 mod replay;
 mod run;
+mod schema;
 mod search_progress;
 mod show;
 mod snapshots;
@@ -67,6 +68,7 @@ fn main() -> ExitCode {
         None => run::run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
+        Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]
         Some(MasterCommand::Grade(arguments)) if splitbrain_host::platform::platform().is_linux() => {

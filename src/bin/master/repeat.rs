@@ -8,6 +8,7 @@ use splitbrain_core::base::{ShellCommand, limits};
 use splitbrain_host::platform::platform;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
+use splitbrain_script::Assignment;
 
 use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 
@@ -33,6 +34,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         script,
         seed,
         protocol,
+        parameters,
         transcript,
         trace_hash,
         in_process,
@@ -61,6 +63,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
         .optional("--protocol", protocol.as_ref())
+        .arguments(Assignment::options(&parameters.set))
         .flag("--transcript", *transcript)
         .flag("--trace-hash", *trace_hash)
         .flag("--in-process", *in_process)
@@ -80,10 +83,12 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
 
 /// Returns the command line that runs the script of a comparison under one protocol.
 pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> String {
-    let CompareArguments { script, protocols: _, seed, in_process, format: _, limits, warnings } = arguments;
+    let CompareArguments { script, protocols: _, seed, parameters, in_process, format: _, limits, warnings } =
+        arguments;
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
         .option("--protocol", protocol.name)
+        .arguments(Assignment::options(&parameters.set))
         .flag("--in-process", *in_process)
         .flag("--deny-warnings", warnings.deny_warnings);
     with_script(command, limits, script.as_deref())

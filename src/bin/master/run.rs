@@ -35,7 +35,11 @@ use crate::snapshots::FinishedRun;
 pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
     let mode = mode(arguments.accept)?;
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
-        let for_scripts = [("--wall-limit", arguments.limits.run.is_some()), ("--strict", arguments.strict)];
+        let for_scripts = [
+            ("--wall-limit", arguments.limits.run.is_some()),
+            ("--strict", arguments.strict),
+            ("--set", !arguments.parameters.set.is_empty()),
+        ];
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
             return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
         }
@@ -52,7 +56,8 @@ pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
             Ok(conclude(verdict, &gaps, arguments.warnings))
         });
     }
-    let (source, bytes) = read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit)?;
+    let (source, bytes) =
+        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters.set)?;
     let is_repeatable = can_be_read_again(arguments.script.as_deref());
     run_parsed(arguments, mode, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
@@ -91,7 +96,9 @@ fn run_parsed(
         *is_repeatable &= own_program.is_none();
     }
     recorded(arguments, mode, kind, Some(&script), &|recording| {
-        recording.record.script().bytes(bytes)?;
+        // The saved script must repeat the run without included files and without --set.
+        let expanded = script.is_expanded.then(|| script.canonical());
+        recording.record.script().bytes(expanded.as_ref().map_or(bytes, String::as_bytes))?;
         recording.record.script().flush()?;
         let _limit = arguments.limits.limit(&recording.interruption)?;
         let mut options = options(arguments, recording);

@@ -139,6 +139,9 @@ impl Viewer<'_> {
             Some(_) if arguments.warnings.deny_warnings => {
                 return Err(ToolError::usage("--deny-warnings needs a script; a saved run is only shown"));
             }
+            Some(_) if !arguments.parameters.set.is_empty() => {
+                return Err(ToolError::usage("--set needs a script; a saved run is only shown"));
+            }
             Some(trace) => {
                 if let Some(watch) = &watch {
                     watch.read(&trace);
@@ -185,7 +188,7 @@ impl Viewer<'_> {
         trace: &Path,
     ) -> Result<(Verdict, Vec<Gap>), ToolError> {
         let Self { arguments, interruption, .. } = *self;
-        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
+        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters.set)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
         // Nodes in memory are faster, and behave like processes. Only the user's programs need processes.
         let in_process = own_program(&script.statements).is_none();

@@ -46,6 +46,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
             paths: arguments.paths.clone(),
             filters: arguments.filter.clone(),
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
+            assignments: arguments.set.clone(),
             shard: arguments.shard,
         },
         program: platform().own_program(),

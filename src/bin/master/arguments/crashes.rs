@@ -9,7 +9,7 @@ use splitbrain_core::base::{NodeName, Shard, grouped, whole_number};
 use splitbrain_crashes::MAX_SEEDS;
 
 use crate::arguments::explore::FOUND;
-use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last};
+use crate::arguments::shared::{ParameterOptions, ReportFormat, WarningOptions, first_and_last};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -31,6 +31,8 @@ Exit codes:
 pub struct CrashesArguments {
     /// Script with a load, a line such as `crash s1`, a restart and checks. `-` reads standard input.
     pub script: PathBuf,
+    #[command(flatten)]
+    pub parameters: ParameterOptions,
     /// Server whose crash points to test, if the script crashes several.
     #[arg(long, value_name = "SERVER", value_parser = server)]
     pub node: Option<NodeName>,

@@ -11,6 +11,7 @@ use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{FaultKind, FaultKinds, SeedRange, ServersUnderTest};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::{Protocol, raft};
+use splitbrain_script::Assignment;
 
 use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, time_modes, workloads};
 
@@ -56,6 +57,9 @@ pub struct ExploreArguments {
     /// after the script's `workload` command, or else at the end of the script.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
+    /// Override the default of a `param` in the --script. May be repeated.
+    #[arg(long, value_name = "NAME=VALUE", requires = "script", conflicts_with_all = ["protocol", "plant", "run", "scope"])]
+    pub set: Vec<Assignment>,
     #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<&'static FaultKind>,
     /// Number of servers to start with the --run command [default: 3].

@@ -10,7 +10,7 @@ use splitbrain_core::base::{NodeName, Span, limits, whole_number};
 use splitbrain_explore::planted::BUGS;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::shared::{ReportFormat, WallLimits, WarningOptions, possible_model};
+use crate::arguments::shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, possible_model};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -32,6 +32,8 @@ pub struct CompareArguments {
     /// Random seed; overrides the seed in the script.
     #[arg(long, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Option<u64>,
+    #[command(flatten)]
+    pub parameters: ParameterOptions,
     /// Run the nodes inside the `master` process instead of as separate processes. This option does not change the
     /// output.
     #[arg(long)]
@@ -119,6 +121,8 @@ pub struct ShowArguments {
     /// and compare the two runs.
     #[arg(long, value_name = "SEED", value_delimiter = ',', value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Vec<u64>,
+    #[command(flatten)]
+    pub parameters: ParameterOptions,
     /// Protocol that the servers run; overrides the protocol in the script. Give two protocols, such as `raft,gossip`,
     /// to run the script once with each and compare the two runs.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Protocol::names())]

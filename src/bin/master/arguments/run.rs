@@ -10,7 +10,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Notation;
 
-use crate::arguments::shared::{WallLimits, WarningOptions, time_modes};
+use crate::arguments::shared::{ParameterOptions, WallLimits, WarningOptions, time_modes};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
@@ -23,6 +23,8 @@ pub struct RunArguments {
     /// Protocol that the servers run; overrides the protocol in the script.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
+    #[command(flatten)]
+    pub parameters: ParameterOptions,
     /// Print a transcript of the run, which lists every script command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
@@ -112,10 +114,15 @@ pub struct ShownPackets {
 
 #[derive(Args)]
 pub struct FormatArguments {
-    /// Script to format. If SCRIPT is omitted or `-`, the script is read from standard input.
-    pub script: Option<PathBuf>,
+    /// Scripts to format; several need --check or --write. If SCRIPT is omitted or `-`, the script is read from
+    /// standard input.
+    #[arg(value_name = "SCRIPT")]
+    pub scripts: Vec<PathBuf>,
+    /// Change nothing, list the scripts that are not formatted, and exit with code 1 if there are any.
+    #[arg(long, conflicts_with_all = ["write", "to"])]
+    pub check: bool,
     /// Rewrite the file in place instead of printing the result.
-    #[arg(long, short = 'w', visible_alias = "in-place", requires = "script")]
+    #[arg(long, short = 'w', visible_alias = "in-place", requires = "scripts")]
     pub write: bool,
     /// Output format [default: same as the input].
     #[arg(long, value_parser = notations())]

@@ -6,6 +6,7 @@ use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
 use splitbrain_core::base::{SystemError, limits, whole_number};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_process::{TimeMode, WallLimit};
+use splitbrain_script::Assignment;
 use splitbrain_sim::cluster::Interruption;
 
 /// Whom a report is for: people, or programs.
@@ -37,6 +38,14 @@ pub(super) fn workloads() -> PossibleValuesParser {
 /// Returns the value for a model. The help lists only the isolation levels.
 pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
     PossibleValue::new(model.name).hide(!model.is_level())
+}
+
+/// The values of a script's parameters.
+#[derive(Args, Default)]
+pub struct ParameterOptions {
+    /// Override the default of a `param` in the script. May be repeated.
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub set: Vec<Assignment>,
 }
 
 /// What warnings mean for the exit code.

@@ -8,6 +8,7 @@ use clap::{Args, ColorChoice, ValueEnum};
 use splitbrain_core::base::{Shard, whole_number};
 use splitbrain_golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 use splitbrain_protocols::Protocol;
+use splitbrain_script::Assignment;
 
 use crate::arguments::shared::{WallLimits, WarningOptions};
 
@@ -40,6 +41,9 @@ pub struct TestArguments {
     /// Run only the scripts that use this protocol. A script that lists several protocols runs with this one only.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
+    /// Run only the cases with this value of a `param` that lists several. May be repeated.
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub set: Vec<Assignment>,
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
