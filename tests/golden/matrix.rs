@@ -23,7 +23,7 @@ fn each_combination_is_a_case_and_an_included_file_is_none() {
 fn a_case_that_fails_is_repeated_with_its_values() {
     let script = "param v = 1 | 2\ncluster servers=1 clients=1\nput c1 x $v\nexpect get c1 x == 1\n";
     let said = Folder::with(&[("a.txt", script)]).test(&[]);
-    assert!(said.code == 1 && said.out.contains("1 passed") && said.out.contains("--set v=2"), "{said:?}");
+    assert!(said.code == 1 && said.out.contains("1 passed") && said.out.contains("--set 'v=2'"), "{said:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod bad_scripts;
 mod bad_yaml;
+mod directives;
 mod fmt;
 mod inputs;
 mod piped_scripts;

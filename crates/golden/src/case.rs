@@ -11,9 +11,6 @@ use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Source};
 use splitbrain_sim::experiment::{Statement, TABLE, listed_protocols, own_program};
 
-use crate::folder::entries;
-use crate::matrix::directory_name;
-
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";
 /// The file extensions of scripts.
@@ -79,6 +76,17 @@ impl Case {
         let protocol = self.protocol.map(|protocol| format!(" ({})", protocol.name)).unwrap_or_default();
         format!("{}{}{protocol}", self.script.display(), self.shown_values())
     }
+}
+
+/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. Bytes that are unsafe in file
+/// names are escaped as in URLs.
+fn directory_name(assignments: &[Assignment]) -> String {
+    let escape = |byte: u8| {
+        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
+        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    };
+    let names: Vec<String> = assignments.iter().map(|one| one.to_string().bytes().map(escape).collect()).collect();
+    names.join(",")
 }
 
 /// Returns whether a path has the extension of a script.
@@ -166,7 +174,8 @@ impl ScriptCases {
     pub(super) fn goldens(&self) -> Vec<PathBuf> {
         let mut goldens: Vec<_> = self.cases(None).into_iter().map(|case| case.golden).collect();
         if !self.is_sound() {
-            let mut directories = entries(&self.base.golden).unwrap_or_default();
+            let entries = fs::read_dir(&self.base.golden).into_iter().flatten().flatten();
+            let mut directories: Vec<_> = entries.map(|entry| entry.path()).collect();
             directories.retain(|path| path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'=')));
             for directory in directories.into_iter().chain([self.base.golden.clone()]) {
                 goldens.extend(PROTOCOLS.iter().map(|protocol| directory.join(protocol.name)));

@@ -55,14 +55,3 @@ fn refuse_shared_directory(cases: &[Case], scripts: &[&ScriptCases]) -> Result<(
     }
     Ok(())
 }
-
-/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. Bytes that are unsafe in file
-/// names are escaped as in URLs.
-pub(super) fn directory_name(assignments: &[Assignment]) -> String {
-    let escape = |byte: u8| {
-        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
-        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-    };
-    let names: Vec<String> = assignments.iter().map(|one| one.to_string().bytes().map(escape).collect()).collect();
-    names.join(",")
-}

@@ -87,7 +87,7 @@ pub(super) fn meant_directive(word: &str, rest: &str, is_yaml: bool) -> Option<S
         REPEAT | "for" | "foreach" | "loop" | "times" => REPEAT,
         PARAM | "params" | "parameter" | "parameters" | "var" | "vars" | "variables" | "define" | "matrix" => PARAM,
         INCLUDE | "includes" | "import" | "source" => INCLUDE,
-        "done" | "endfor" | "endrepeat" | "}" if !is_yaml => return Some("write `end` to close a block".to_owned()),
+        "endfor" | "endrepeat" | "}" if !is_yaml => return Some("write `end` to close a block".to_owned()),
         // A looser match would take suggestions from commands such as `reset` and `par`.
         _ if word.len() > LONGEST_TYPO_BYTES || word.contains('$') => return None,
         _ => NAMES.into_iter().find(|name| strsim::osa_distance(name, word) == 1)?,

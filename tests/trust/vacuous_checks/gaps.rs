@@ -183,7 +183,8 @@ fn the_table_has_every_kind_and_every_subcommand() {
         assert!(include_str!("../../../docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
     }
     // The first three have tests below. The others have no checks.
-    let others = ["compare", "maelstrom", "check", "replay", "fmt", "history", "help", "doctor", "completions", "man"];
+    let others =
+        ["compare", "maelstrom", "check", "replay", "fmt", "schema", "history", "help", "doctor", "completions", "man"];
     let help = Directory::with_script("").master("--help");
     let list = help.split_once("Commands:\n").unwrap().1.split_once("\n\n").unwrap().0;
     for name in list.lines().filter(|it| !it.starts_with("   ")).filter_map(|it| it.split_whitespace().next()) {

@@ -185,6 +185,10 @@ impl<A> Expander<A> {
                 format!("write `{name}`"),
             );
         }
+        if statement.command.phase == Phase::End && frame.depth > 0 {
+            let help = "remove it; it would skip the rest of the main script, with its checks";
+            return refuse(format!("`{name}` cannot be repeated or included"), statement.place, help);
+        }
         if frame.include.is_none() && !self.commands.contains_key(&index) {
             let text = &item.line.text;
             let comment = if is_yaml { None } else { self.parser.comment.map(|at| line.place(at..at).start) };

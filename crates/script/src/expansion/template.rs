@@ -150,12 +150,13 @@ impl Template {
                     None => unmatched.push(place),
                 }
             } else if let (ItemKind::Command, Some(head)) = (&item.kind, command_name(&item.line.text, 0))
+                && !name.ends_with(':')
                 && let Some(help) = meant_directive(name, &item.line.text[head.range.end..], self.is_yaml())
             {
                 errors.add(|| Diagnostic::new(format!("unknown command `{name}`"), place).help(help));
             }
         }
-        // A wrong guess such as `for` or `done` explains why blocks do not match.
+        // A wrong guess such as `for` or `endfor` explains why blocks do not match.
         if errors.count() > 0 {
             return;
         }

@@ -1,0 +1,139 @@
+//! Tests `param`, `repeat` and `include`, and what `master fmt` and `master schema` make of them.
+
+use std::fs;
+
+use splitbrain_script::{Notation, Source, format_source, parse, schema};
+use splitbrain_sim::experiment::TABLE;
+
+use crate::golden::folder::{Folder, Said};
+use crate::support::binary::master_in;
+
+const CLUSTER: &str = "cluster servers=2 clients=1\n";
+
+fn source(text: &str) -> Source {
+    Source::from_bytes("a", text.into()).unwrap()
+}
+
+fn expanded(text: &str) -> String {
+    parse(&TABLE, &source(text)).unwrap_or_else(|errors| panic!("{errors}")).canonical()
+}
+
+fn master(folder: &Folder, line: &str) -> Said {
+    folder.said(&master_in(&folder.path().join("scripts")).args(line.split(' ')).output().unwrap())
+}
+
+#[test]
+fn only_declared_names_are_replaced() {
+    for (script, lines) in [
+        ("put c1 $x ${x}{x}$$x\n", "put c1 $x ${x}{x}$$x\n"),
+        ("repeat 1\nput c1 $x ${x}\nend\n", "put c1 $x ${x}\n"),
+        ("param x=1\nput c1 $x${x}0 $$x$${x}$HOME$$-$1{id} # $y\n", "put c1 110 $x${x}$HOME$$-$1{id} # $y\n"),
+        ("repeat 2 as i\nrepeat $i as j\nget c1 $i$j\nend\nend\n", "get c1 11\nget c1 21\nget c1 22\n"),
+        ("par\nrepeat 2 as i\nget c1 $i\nend\nend\n", "par\nget c1 1\nget c1 2\nend\n"),
+        ("param fault = \"crash s1\"\n$fault\n", "crash s1\n"),
+        ("repeat 1\nheal\nend\ndone\n", "heal\ndone\n"),
+        ("repeat 1\nget\u{a0}c1 x\nend\n", "get c1 x\n"),
+    ] {
+        assert_eq!(expanded(&format!("{CLUSTER}{script}")), format!("{CLUSTER}{lines}"));
+    }
+    let yaml =
+        "steps: [put: [c1, $v, '$v!'], crash: [s1, s$n]]\ncluster: {servers: $n, clients: 1}\nparam: {n: 2, v: a b}";
+    assert_eq!(expanded(yaml), format!("{CLUSTER}put c1 \"a b\" \"a b!\"\ncrash s1,s2\n"));
+}
+
+#[test]
+fn errors_show_the_line_that_was_written_or_meant() {
+    let deep = format!("{}heal\n{}", "repeat 1\n".repeat(9), "end\n".repeat(9));
+    let wide: Vec<_> = (0..9).map(|index| format!("param p{index} = 1 | 2")).collect();
+    let scripts = [
+        "cluster servers=2\nrepeat 5 as index\n  cut s1 s$index\nend",
+        "repeat 2\nsnapshot a\nend",
+        "repeat 2 as i\nsnapshot a{i}\nend",
+        "repeat 2 as i\nwait ${i+1}s\nend",
+        "repeat 2 as i\nheal\nend\nwait ${i}s",
+        "param time = 1s\nwait $tiem",
+        "param n = 1 | 2",
+        "param n = 1, 2",
+        "param n = 1 | 1",
+        "param n = \"1 # 2\"",
+        "repeat 0\nheal\nend",
+        "repeat 2\nheal",
+        "repeat 3 times:\nheal\nend",
+        "repeat 999\nrepeat 999\nheal\nend\nend",
+        &deep,
+        &wide.join("\n"),
+        "include .",
+        "steps: [repeat: {times: 2, steps: [exit]}]",
+        "for k in 1..5\nloop 4\nvars n=3\nmatrix n=[3, 5]",
+        "matrix: {n: [3, 5]}\nsteps: [loop: 3]",
+        "steps:\n- repeat: {count: 3, steps: [heal]}\n- repeat: 3\n  steps: [heal]",
+        "steps:\n- put: [c1, ${k}, 1]",
+    ];
+    let reports = scripts.map(|script| parse(&TABLE, &source(script)).unwrap_err().reports());
+    insta::assert_snapshot!(reports.join("\n"));
+}
+
+#[test]
+fn a_failure_names_the_included_line_and_can_be_repeated() {
+    let folder = Folder::with(&[
+        ("a.txt", "param n = 1\ncluster servers=1 clients=1\nrepeat $n as i\ninclude parts/b.yaml\nend\n"),
+        ("parts/b.yaml", "param: {n: 9, key: x, value: $i}\nsteps:\n- put: [c1, $key, $value]\n- include: c.txt\n"),
+        ("parts/c.txt", "\nexpect get c1 $key == 1\n"),
+    ]);
+    assert_eq!(master(&folder, "a.txt").code, 0);
+    let failed = master(&folder, "-v --set n=2 --set key=y --out record a.txt");
+    let note = "parts/c.txt:2, included at parts/b.yaml:4, included at a.txt:4, round 2 of 2";
+    for part in ["failed: a.txt:4: ", note, "repeat: master --set 'n=2' --set 'key=y' "] {
+        assert!(failed.code == 1 && failed.err.contains(part), "{failed:?}");
+    }
+    for command in ["run", "compare", "show", "crashes", "explore --script"] {
+        let said = master(&folder, &format!("{command} a.txt --set kye=1"));
+        assert!(said.code == 2 && said.err.contains("did you mean `key`?"), "{said:?}");
+    }
+    // This error is found after parsing: gossip has no leader.
+    folder.write("scripts/parts/c.txt", "\n\ncrash leader\n");
+    assert!(master(&folder, "a.txt").err.contains("--> parts/c.txt:3:1"));
+    fs::remove_dir_all(folder.path().join("scripts/parts")).unwrap();
+    assert_eq!(master(&folder, "-v --out again record/script.txt").out, failed.out);
+}
+
+#[test]
+fn formatting_keeps_directives_and_comments() {
+    let lines = "# first\nparam n = 2 | 3 # sizes\nparam v = \"a b\"\ncluster servers=$n clients=1\n\n\
+        repeat $n as i # rounds\n  # inside\n  par\n  put c1 k${i} \"$v\" # why\n  get c1 x # last\n  end\n  \
+        s$i: printStore\n  ! get c1 $i\nend\nrun \"serve $v\" network=ip\n";
+    let formatted = |text: &str, to| format_source(&TABLE, &source(text), to).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(formatted(&lines.replace("  ", "").replace("c1 x", "c1   x"), Notation::Lines), lines);
+    let yaml = formatted(lines, Notation::Yaml);
+    assert_eq!(formatted(&yaml, Notation::Yaml), yaml);
+    assert_eq!(formatted(&yaml, Notation::Lines), lines);
+    insta::assert_snapshot!(yaml);
+    let splits = source("param: {v: [a, a b]}\ncluster: {servers: 1, clients: 1}\nsteps: [put: [c1, x, $v]]");
+    assert!(format_source(&TABLE, &splits, Notation::Lines).unwrap_err().to_string().contains("its meaning"));
+}
+
+#[test]
+fn several_files_are_checked_or_rewritten() {
+    let folder = Folder::with(&[
+        ("a", "cluster servers=1\ninclude b\n"),
+        ("b", "crash s1\n"),
+        ("c", "wait  1s\n"),
+        ("d", "heel\n"),
+    ]);
+    let said = master(&folder, "fmt --check a b c");
+    assert_eq!((said.code, said.out.as_str()), (1, "not formatted: c\n"));
+    for (line, code) in [("a c", 2), ("--check d c", 2), ("--check c", 1), ("--write a b c", 0), ("--check a b c", 0)] {
+        assert_eq!(master(&folder, &format!("fmt {line}")).code, code, "{line}");
+    }
+}
+
+#[test]
+fn the_schema_has_every_command_and_no_other() {
+    let schema = schema(&TABLE);
+    let step = &schema["definitions"]["command"];
+    for name in TABLE.names().filter(|name| !["!", "end"].contains(name)).chain(["fails", "repeat", "include"]) {
+        assert!(step["properties"][name]["description"].is_string(), "{name}");
+    }
+    assert_eq!(step["additionalProperties"], false);
+    assert!(step["properties"]["put"]["anyOf"][0]["properties"]["client"].is_object());
+}
