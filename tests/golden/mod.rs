@@ -6,6 +6,7 @@ mod ending;
 pub mod folder;
 mod init;
 mod kinds;
+mod matrix;
 mod outcomes;
 mod pages;
 mod protocols;

@@ -202,7 +202,7 @@ impl CaseRunner<'_> {
     /// Golden files are not compared, because they show the script's own seed.
     fn try_seeds(&self, outcome: &mut CaseOutcome) -> Result<Option<CaseRecords>, SystemError> {
         let (Some(seeds), CaseStatus::Passed) = (self.suite.seeds.clone(), outcome.status) else { return Ok(None) };
-        if !has_command(&outcome.case.script, |one| (one.is_check || one.must_succeed) && one.name != "snapshot") {
+        if !has_command(&outcome.case, |one| (one.is_check || one.must_succeed) && one.name != "snapshot") {
             outcome.add_notice("--seeds compares no golden files, and this script has no other check; add an `expect`");
         }
         for seed in seeds.take_while(|_| !self.starter.processes.is_shutting_down()) {
@@ -259,7 +259,7 @@ impl CaseRunner<'_> {
         let (mut files, printed) = (std::mem::take(&mut run.files), run.printed.take());
         let golden = read(&outcome.case.golden.join(TRANSCRIPT))?;
         let transcript = files.remove(TRANSCRIPT).flatten();
-        let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case.script);
+        let needs_none = || printed.as_ref().is_some_and(Vec::is_empty) && has_checks(&outcome.case);
         outcome.golden = match (&golden, self.suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
@@ -270,7 +270,7 @@ impl CaseRunner<'_> {
                 return Ok(files);
             }
             // On a machine without a supervisor, the times in a transcript are those of the wall clock.
-            (None, None) if has_network(&outcome.case.script) => GoldenKind::Printed,
+            (None, None) if has_network(&outcome.case) => GoldenKind::Printed,
             (None, None) => GoldenKind::Transcript,
         };
         let held = match outcome.golden {
@@ -389,6 +389,7 @@ impl CaseRunner<'_> {
         command
             .arguments(&self.suite.run_options)
             .script(&case.script)
+            .arguments(case.set_options())
             .optional("--protocol", case.protocol.map(|protocol| protocol.name))
     }
 }
@@ -455,14 +456,14 @@ fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Findin
         GoldenKind::Expectations => GoldenFault::ChecksNothing,
         GoldenKind::Printed
             if prints_nothing
-                && !runs_program(&outcome.case.script)
+                && !runs_program(&outcome.case)
                 && findings.iter().all(|one| one.what.difference().is_none()) =>
         {
             GoldenFault::PrintsNothing
         }
         GoldenKind::Printed | GoldenKind::Transcript => return None,
     };
-    (!can_fail(&outcome.case.script)).then_some(fault)
+    (!can_fail(&outcome.case)).then_some(fault)
 }
 
 fn is_difference(finding: &Finding) -> bool {

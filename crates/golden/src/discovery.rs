@@ -12,9 +12,11 @@ use std::{fs, io};
 
 use splitbrain_core::base::{Shard, SystemError, ToolError};
 use splitbrain_protocols::Protocol;
+use splitbrain_script::Assignment;
 
 use crate::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::folder::entries;
+use crate::matrix::narrow;
 use crate::outside::{is_golden_directory, outside_case};
 
 /// Which scripts to run.
@@ -29,6 +31,8 @@ pub struct ScriptSelection {
     pub filters: Vec<String>,
     /// Selects only the cases of this protocol.
     pub protocol: Option<&'static Protocol>,
+    /// Selects only the cases with these values of parameters.
+    pub assignments: Vec<Assignment>,
     /// Selects only the cases of this shard.
     pub shard: Option<Shard>,
 }
@@ -51,7 +55,7 @@ pub(super) struct FoundScripts {
 /// A path is absent or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
-    let ScriptSelection { scripts, snapshots, paths, filters, protocol, shard } = selection;
+    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, shard } = selection;
     let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots)?;
     // The scripts directory need not exist then.
     let is_all_outside = named.is_empty() && !outside.is_empty();
@@ -74,7 +78,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     }
     let is_named = |script: &Path| named.is_empty() || named.iter().any(|path| script.starts_with(path));
     // Paths that were named may cover all scripts, so this does not depend on whether any were named.
-    let is_everything = all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none();
+    let is_everything =
+        all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none() && assignments.is_empty();
     // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
     let reports_strays = is_everything && !is_all_outside && shard.is_none_or(|shard| shard.index() == 1);
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
@@ -92,6 +97,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
         return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
+    narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());

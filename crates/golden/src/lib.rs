@@ -32,6 +32,7 @@ mod folder;
 mod header;
 mod holes;
 mod listing;
+mod matrix;
 mod message_count;
 mod mode;
 mod outcome;

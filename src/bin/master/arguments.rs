@@ -73,6 +73,13 @@ pub enum MasterCommand {
         #[arg(value_name = "DIR")]
         directory: Option<PathBuf>,
     },
+    /// Print a JSON Schema for YAML scripts, for editors.
+    #[command(after_help = "Example:
+  master schema > splitbrain.schema.json
+
+Then start a script in scripts/ with this comment:
+  # yaml-language-server: $schema=../splitbrain.schema.json")]
+    Schema,
     /// Run scripts and compare their output with the expected output saved in golden files. With --accept, update the
     /// golden files.
     Test(TestArguments),

@@ -31,6 +31,7 @@ mod picture_watch;
 mod repeat;
 mod replay;
 mod run;
+mod schema;
 mod search_progress;
 mod short_help;
 mod show;
@@ -70,6 +71,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
         Some(MasterCommand::Init { directory }) => init::init(directory.as_deref()),
+        Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]
         Some(MasterCommand::Grade(arguments)) if splitbrain_host::platform::platform().is_linux() => {
