@@ -446,6 +446,23 @@ fn the_seed_of_the_command_line_wins_over_that_of_a_cluster() {
     assert_eq!(drawn(&["--seed", "2"], 1), drawn(&[], 2));
 }
 
+#[test]
+fn a_saved_delay_does_not_change_the_lines_before_it() {
+    for start in ["cluster servers=3 clients=1", "joinServer 1\njoinServer 2\njoinServer 3\njoinClient 4 1"] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name: &str| folder.path().join(name).display().to_string();
+        let lines = format!(
+            "protocol raft\n{start}\nwait 1s\nlet old = leader\ndelay old * 2s\nexpect leader != old within 5s\n\
+             when s2 dies: disk s2 slow 1s\nkill s2\nrestart s2\nwait 5s\nexit\n"
+        );
+        assert_eq!(type_at_the_prompt(&["--out", &path("typed")], &lines).2, Some(0));
+        let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+        master.args(["--out", &path("read"), &path("typed/script.txt")]).output().expect("it ends");
+        let trace = |record: &str| fs::read_to_string(path(&format!("{record}/trace.jsonl"))).expect("a file");
+        assert_eq!(trace("typed"), trace("read"));
+    }
+}
+
 /// The recorded script does the same as what was typed. Its lines have the same numbers, and commands that were refused
 /// are comments.
 #[test]

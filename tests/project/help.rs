@@ -254,7 +254,7 @@ fn the_clock_of_a_node() {
 fn every_fault_is_explained_in_the_page_about_faults() {
     let page = include_str!("../../docs/reference/faults.md");
     let disk = TABLE.find("disk").expect("a command");
-    let choices: Vec<_> = disk.parameters.iter().flat_map(|parameter| &parameter.choices).collect();
+    let choices = &disk.parameters.iter().find(|parameter| parameter.name == "fault").expect("a parameter").choices;
     assert!(choices.len() >= 7);
     for choice in choices {
         assert!(page.contains(&format!("\n- `{choice}`: ")), "docs/reference/faults.md does not explain `{choice}`");

@@ -4,5 +4,6 @@ mod bad_scripts;
 mod bad_yaml;
 mod directives;
 mod fmt;
+mod guesses;
 mod inputs;
 mod piped_scripts;

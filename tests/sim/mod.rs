@@ -7,6 +7,7 @@ mod faults;
 mod model;
 pub mod recordings;
 mod replay;
+mod server_state;
 mod traces;
 mod unanswered;
 mod verify;

@@ -9,6 +9,7 @@
 //! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
 //!    that has passed. After any other command it has a comment that it does not repeat the run.
 //! 6. Under consensus, the first joins run together before the next other command, so that each server knows all members.
+//! 7. A delay that would change the earlier lines of a script runs and is saved with `lookahead=off`.
 
 use std::cell::Cell;
 use std::io::{self, Write};
@@ -25,7 +26,8 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser
 use splitbrain_sim::cluster::{Interruption, Quoted, RunError, SignalEffect};
 use splitbrain_sim::experiment::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
+    Transcript, check_in_block, nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic,
+    shows_warnings_twice,
 };
 
 use crate::colour::{answer_line, has_colours, standard_error, transcript_sink};
@@ -264,6 +266,11 @@ impl Session {
         if self.take_own(&typed(line))? {
             return Ok(self.keep_as_comment(line)?);
         }
+        self.take_command(line)
+    }
+
+    /// Handles a line that a script could contain.
+    fn take_command(&mut self, line: &str) -> Result<(), RunError> {
         // A line with an error must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
         let parsed = self.parser.parse_line(self.lines, line);
@@ -271,9 +278,16 @@ impl Session {
         match parsed {
             Ok(None) => Ok(self.keep(line)?),
             Ok(Some(statement)) => {
-                if let Some(error) = self.runner.check(&statement).or_else(|| self.requests.check(&statement)) {
+                let in_block = if self.block.is_some() { check_in_block(&statement) } else { None };
+                if let Some(error) =
+                    self.runner.check(&statement).or(in_block).or_else(|| self.requests.check(&statement))
+                {
                     self.parser = before;
                     return self.refuse(line, vec![error]);
+                }
+                if let Some(line) = self.runner.line_without_lookahead(&statement) {
+                    self.parser = before;
+                    return self.take_command(&line);
                 }
                 self.keys.note(
                     statement.and_nested().filter_map(|one| one.action.operation()).map(|(_, operation)| operation),

@@ -17,6 +17,7 @@ use splitbrain_container::{
     send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
+use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
@@ -24,7 +25,7 @@ use splitbrain_host::features::{HostFeature, allows_random_addresses};
 use splitbrain_host::platform::{LOCALE, platform};
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
-use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram, fill_in};
+use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram};
 
 use crate::context::{LaunchContext, TimeMode};
 use crate::hash_seed::hash_seed;
@@ -259,7 +260,7 @@ impl Launcher {
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
         command.args(self.confining_command()?);
-        let words = program.iter().map(|word| fill_in(word, self.name));
+        let words = program.iter().map(|word| fill_in_with_sums(word, self.name));
         if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             diagnostic_log::pass_to(&mut command);

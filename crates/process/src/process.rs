@@ -303,13 +303,7 @@ impl Spawner for Processes {
     }
 
     fn fill_in(&self, word: &str, server: NodeName) -> String {
-        let mut data = self.data_of(server);
-        if self.renames_nodes
-            && let Ok(inside) = data.strip_prefix(absolute(&self.nodes))
-        {
-            data = Path::new(FOLDER_OF_NODES).join(inside);
-        }
-        self.hosts.fill_in(word, server, &data)
+        self.hosts.fill_in(word, server, &self.data_as_seen_by(server))
     }
 
     fn files(&mut self, name: NodeName) -> NodeFiles {
@@ -403,6 +397,17 @@ impl Spawner for Processes {
 
 /// Programs with a network of their own.
 impl Processes {
+    /// Returns the path under which a node sees its data directory.
+    fn data_as_seen_by(&self, server: NodeName) -> PathBuf {
+        let mut data = self.data_of(server);
+        if self.renames_nodes
+            && let Ok(inside) = data.strip_prefix(absolute(&self.nodes))
+        {
+            data = Path::new(FOLDER_OF_NODES).join(inside);
+        }
+        data
+    }
+
     /// Lets all nodes find these, and what their program may use outside.
     fn add_to_hosts(&mut self, names: &[NodeName], program: &NodeSpec) -> Result<(), SystemError> {
         let is_localhost = program.network == Some(ProgramNetwork::Localhost);
@@ -415,7 +420,9 @@ impl Processes {
             let aliases = program.names.iter().map(|alias| self.hosts.fill_in(alias, server, Path::new("")));
             self.hosts.aliases.insert(server, aliases.collect());
         }
-        self.hosts.add(names, &program.outside)
+        self.hosts.add(names, &program.outside)?;
+        self.hosts.note_command(names, &program.words);
+        Ok(())
     }
 
     fn spawn_networked(&mut self, name: NodeName, program: &NodeSpec) -> Result<Box<dyn Host>, SystemError> {
@@ -494,7 +501,7 @@ impl Processes {
         let _ = remove_tree(&commands);
         create_directory(&commands)?;
         let commands = absolute(&commands);
-        let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
+        let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
             address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
@@ -647,7 +654,7 @@ impl Processes {
         let mut command = node_command(&self.context.executable, std::process::id());
         fix_environment(&mut command);
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).args(["guard", "--"]);
-        let fill_in = |word: &String| Spawner::fill_in(self, word, name);
+        let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &self.data_as_seen_by(name));
         let directory = if name.is_server() { program.folder.path().map(fill_in) } else { None };
         if let Some(directory) = &directory {
             check_working_directory(directory, name)?;

@@ -13,6 +13,7 @@ mod reader;
 mod reports;
 
 mod choices;
+mod comparison;
 mod conditions;
 mod expectation;
 mod links;
@@ -22,11 +23,12 @@ mod numbers;
 mod texts;
 
 pub use choices::{Choice, Choices, List};
+pub use comparison::NumberCondition;
 pub use conditions::{MessagePattern, SendingPoint, WhenCondition};
 pub use expectation::{Claim, ClaimSense, Expectation, WantedOutput};
 pub use kind::{Arguments, ParameterKind, ReadValue, parameter};
 pub use links::{AllMessages, BothWays, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
-pub use names::{BegunOperation, NewOperation, NewSnapshot};
+pub use names::{BegunOperation, NewOperation, NewServerName, NewSnapshot, ServersToName};
 pub(super) use nodes::spelled_out;
 pub use nodes::{
     Client, ConnectionEnd, NewClient, NewClients, NewNodes, NewServer, NewServers, Node, Nodes, Programs, Server,

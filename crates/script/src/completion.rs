@@ -81,7 +81,7 @@ impl<A: Clone> LineParser<A> {
             if is_key { keys.cloned().collect() } else { BTreeSet::new() }
         } else {
             let nodes = self.known.nodes.iter().map(|node| self.known.nodes.text(node));
-            let roles = Role::EVERY.iter().map(|role| role.word().to_owned());
+            let roles = Role::EVERY.iter().map(|role| role.word().to_owned()).chain(self.known.servers.keys().cloned());
             let all = nodes.filter(|node| node.starts_with(last)).take(NODES_OFFERED).chain(roles);
             let all = all.chain(command.parameters.iter().flat_map(words_of));
             // `key=` has no value yet, which would be an error.
@@ -95,6 +95,8 @@ impl<A: Clone> LineParser<A> {
     fn command_begin(&self, line: &str) -> (usize, Option<NodeKind>) {
         let behind = |mark: &&str| line.rfind(*mark).map(|at| at + mark.len());
         let begin = BEFORE_COMMANDS.iter().filter_map(behind).max().unwrap_or(0);
+        // Servers follow the `=` of `let`.
+        let begin = if line.trim_start().starts_with("let ") { 0 } else { begin };
         let node = line[..begin].trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
         let spaces = line[begin..].len() - line[begin..].trim_start().len();
         (begin + spaces, self.console.or(node).map(|node| node.kind))

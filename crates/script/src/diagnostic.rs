@@ -297,6 +297,11 @@ impl Diagnostics {
         self.add(make);
     }
 
+    /// Returns the error after the first `count`, if there is one and it is kept.
+    pub(super) fn first_since(&self, count: usize) -> Option<&Diagnostic> {
+        self.kept.get(count)
+    }
+
     /// Records that the next error is about an unknown node.
     pub(super) fn next_is_about_unknown_id(&mut self, sought: SoughtId) {
         if self.keeps() {

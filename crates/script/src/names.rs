@@ -1,4 +1,4 @@
-//! Keeps the names that a script has defined so far: nodes that joined, operations, snapshots.
+//! Keeps the names that a script has defined so far: nodes that joined, names for servers, operations, snapshots.
 //!
 //! At first all nodes share one set of numbers: a number is a server or a client. A number that was joined as both is
 //! *doubtful*: that was reported once, and later lines may use it either way, so that one error does not cause
@@ -15,7 +15,7 @@ use splitbrain_core::base::{NodeKind, NodeName};
 
 use crate::consoles::{Consoles, LineReader};
 use crate::nearest::nearest;
-use crate::reference::{NodeReference, Numbering, Role, SourceSpan};
+use crate::reference::{NamedServers, NodeReference, Numbering, Role, SourceSpan};
 
 /// The most nodes that a help lists.
 const IDS_LISTED: usize = 10;
@@ -32,6 +32,8 @@ pub(super) struct KnownNames {
     pub(super) consoles: Consoles,
     /// The reader of the lines for each node, as it was when the node last joined.
     pub(super) readers: BTreeMap<NodeName, LineReader>,
+    /// The names for servers, each with its latest definition.
+    pub(super) servers: BTreeMap<String, NamedServers>,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }
@@ -54,6 +56,8 @@ pub(super) struct NewNames {
     pub(super) joined: Vec<(NodeReference, bool)>,
     /// The numbers of the nodes of each kind that the line joins together. Kinds whose numbers are invalid are absent.
     pub(super) numbers: BTreeMap<NodeKind, Range<u32>>,
+    /// The name that the line gives to servers.
+    pub(super) servers: Option<NamedServers>,
     /// The names of operations and snapshots.
     pub(super) others: Vec<(NameUse, String)>,
 }
@@ -64,6 +68,11 @@ pub(super) fn names_nodes(text: &str) -> bool {
 }
 
 impl KnownNames {
+    /// Returns whether a text is a list of nodes, roles and names for servers, separated by commas.
+    pub(super) fn are_targets(&self, text: &str) -> bool {
+        text.split(',').all(|word| names_nodes(word) || self.servers.contains_key(word))
+    }
+
     /// Returns the place where a name was first used in this way.
     pub(super) fn first_use(&self, way: NameUse, name: &str) -> Option<SourceSpan> {
         self.named.get(&(way, name.to_owned())).copied()

@@ -7,6 +7,7 @@
 //! A line may have a command nested in another one (`async a = put 2 x 1`), and lines may form a block (`par`, `end`).
 
 mod console;
+mod guesses;
 mod order;
 mod parsed_lines;
 mod typed_lines;
@@ -281,6 +282,7 @@ impl<A> LineParser<A> {
         }
         let before = self.diagnostics.count();
         let statement = self.read_from(line, command_name(line.text, 0)?, None);
+        self.explain_guess(line, before);
         self.explain_second_command(line, before);
         statement
     }
@@ -456,6 +458,10 @@ impl<A> LineParser<A> {
                     self.known.nodes.join(NodeName { kind, number }, false, place);
                 }
             }
+        }
+        if let Some(named) = &new.servers {
+            self.known.servers.insert(named.name.clone(), named.clone());
+            self.has_defined = true;
         }
         for (way, name) in &new.others {
             self.known.note(*way, name, place);

@@ -5,6 +5,7 @@
 //! 0,1          these two
 //! leader       the server that leads when the command is executed
 //! majority     more than half of the servers, drawn at random
+//! old          the servers to which an earlier line gave this name
 //! ```
 //!
 //! Deliberately missing: which servers have which role (known only when a script runs).
@@ -73,6 +74,29 @@ pub enum Target {
     Node(NodeReference),
     /// The servers of this role.
     Role(Role),
+    /// The servers to which the script has given a name.
+    Named(NamedServers),
+}
+
+impl Target {
+    /// Returns whether the target stands for at most one node in every run.
+    #[must_use]
+    pub fn is_single(&self) -> bool {
+        match self {
+            Self::Node(_) => true,
+            Self::Role(role) => matches!(role, Role::Random | Role::Leader | Role::Follower),
+            Self::Named(named) => named.is_single,
+        }
+    }
+}
+
+/// A name for servers. Only the run knows which they are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedServers {
+    /// The name.
+    pub name: String,
+    /// Whether it stands for at most one server in every run.
+    pub is_single: bool,
 }
 
 /// A role of servers.
@@ -88,14 +112,16 @@ pub enum Role {
     Random,
     /// The server that leads.
     Leader,
+    /// One server other than the leader, drawn at random.
+    Follower,
     /// All servers except the leader.
     Followers,
 }
 
 impl Role {
     /// Every role, in the order in which errors list them.
-    pub const EVERY: [Self; 6] =
-        [Self::All, Self::Majority, Self::Minority, Self::Random, Self::Leader, Self::Followers];
+    pub const EVERY: [Self; 7] =
+        [Self::All, Self::Majority, Self::Minority, Self::Random, Self::Leader, Self::Follower, Self::Followers];
 
     /// Returns the word for the role.
     #[must_use]
@@ -106,6 +132,7 @@ impl Role {
             Self::Minority => "minority",
             Self::Random => "random",
             Self::Leader => "leader",
+            Self::Follower => "follower",
             Self::Followers => "followers",
         }
     }
@@ -120,7 +147,7 @@ impl Role {
     #[must_use]
     pub fn needs_a_leader(self) -> bool {
         match self {
-            Self::Leader | Self::Followers => true,
+            Self::Leader | Self::Follower | Self::Followers => true,
             Self::All | Self::Majority | Self::Minority | Self::Random => false,
         }
     }
@@ -132,6 +159,7 @@ impl fmt::Display for Target {
         match self {
             Self::Node(reference) => write!(formatter, "{reference}"),
             Self::Role(role) => formatter.write_str(role.word()),
+            Self::Named(named) => formatter.write_str(&named.name),
         }
     }
 }

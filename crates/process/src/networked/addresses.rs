@@ -1,6 +1,6 @@
 //! The hosts file with which nodes find each other, and the addresses of services outside.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
@@ -24,6 +24,15 @@ pub struct HostsFile {
     /// Whether all names stand for `127.0.0.1`.
     pub is_localhost: bool,
     pub path: PathBuf,
+    /// What `{servers:PATTERN}` stands for in the `run` line of each server.
+    pub peers: BTreeMap<NodeName, ServerPeers>,
+}
+
+/// The servers that were there when a server first ran its command, and those that have run the same one since.
+#[derive(Default)]
+pub struct ServerPeers {
+    command: Vec<String>,
+    servers: BTreeSet<NodeName>,
 }
 
 impl HostsFile {
@@ -63,6 +72,28 @@ impl HostsFile {
             fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
         };
         write().map_err(SystemError::while_trying(attempt))
+    }
+
+    /// Notes that the servers among these nodes, which were added before, start with this command.
+    pub fn note_command(&mut self, names: &[NodeName], command: &[String]) {
+        let starting = || names.iter().copied().filter(|name| name.is_server());
+        for server in starting() {
+            let peers = self.peers.entry(server).or_default();
+            if peers.command != command {
+                peers.command = command.to_vec();
+                peers.servers.extend(self.names.iter().filter(|name| name.is_server()));
+            }
+        }
+        for peers in self.peers.values_mut().filter(|peers| peers.command == command) {
+            peers.servers.extend(starting());
+        }
+    }
+
+    /// Replaces the placeholders in a word of a node's `run` line. A restart adds no server of another program to it.
+    pub fn fill_in_at_start(&self, word: &str, node: NodeName, data: &Path) -> String {
+        let Some(peers) = self.peers.get(&node) else { return self.fill_in(word, node, data) };
+        let names: Vec<_> = peers.servers.iter().copied().collect();
+        fill_in_with_network(word, node, Servers { names: &names, address_of: self.address_of() }, data)
     }
 
     /// Returns the route from a node to a service outside, whose host was added before.

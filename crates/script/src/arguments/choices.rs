@@ -81,8 +81,9 @@ impl<T: Choices> ParameterKind for T {
             Some(choice) => (choice.read)(reader, word),
             None => {
                 reader.report_no_choice(&words_of(&choices), word);
-                // The words after an unknown choice may belong to it, except for those with keys of their own.
-                if reader.command.parameters.iter().all(|parameter| parameter.key().is_none()) {
+                // The words after an unknown choice may belong to it. Among keys, they do only if choices take arguments.
+                let has_keys = reader.command.parameters.iter().any(|parameter| parameter.key().is_some());
+                if !has_keys || <Self as ParameterKind>::choices().iter().any(|choice| choice.contains(' ')) {
                     reader.skip_rest();
                 }
                 None

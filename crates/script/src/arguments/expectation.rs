@@ -2,12 +2,14 @@
 //!
 //! ```text
 //! get C KEY == VALUE         the value that `get` would print after `KEY:`
+//! store SERVERS KEY == VALUE the value that each of these servers holds
+//! chain SERVERS length == N  the number of blocks of each
 //! leader count == N          the number of servers that report that they lead
 //! leader == S                the server that leads
 //! stores equal [SERVERS]     for all live servers, or for these
 //! chains equal [SERVERS]
 //! chain S prefix-of S        the second chain begins with all blocks of the first
-//! alive S
+//! alive SERVERS
 //! answered NAME              an operation that `async` began
 //! exec NODES "COMMAND" == X  the output of a command at each of these nodes, which have a network of their own; or
 //!                            `contains X`, `matches REGEX`
@@ -16,12 +18,15 @@
 //! exit NODES                 the programs of these nodes have exited
 //! ```
 //!
+//! `!=` can replace each `==`, and numbers also have `<`, `<=`, `>` and `>=`.
+//!
 //! Deliberately missing: the check whether an expectation holds.
 
 use std::fmt;
 
 use splitbrain_core::base::NodeKind;
 
+use crate::arguments::comparison::NumberCondition;
 use crate::arguments::kind::{parameter_kinds, with_text};
 use crate::arguments::pattern::OutputPattern;
 use crate::arguments::reader::ArgumentReader;
@@ -42,6 +47,8 @@ pub struct Expectation {
     pub sense: ClaimSense,
     /// The claim about the cluster.
     pub claim: Claim,
+    /// Whether the script negates the claim with `!=`, and not with `not`.
+    is_inequality: bool,
 }
 
 /// Whether a claim must hold.
@@ -65,23 +72,31 @@ pub enum Claim {
         /// The text that is printed after `KEY:` in the answer.
         value: String,
     },
-    /// This number of servers report that they lead.
-    LeaderCount(u64),
-    /// The server leads.
-    Leader(NodeReference),
+    /// The store of each of these servers has this value.
+    Store {
+        /// The servers.
+        servers: Vec<Target>,
+        /// The key.
+        key: String,
+        /// The value as `get` would print it.
+        value: String,
+    },
+    /// The chain of each of these servers has such a number of blocks.
+    ChainLength(Vec<Target>, NumberCondition),
+    /// Such a number of servers report that they lead.
+    LeaderCount(NumberCondition),
+    /// One of the servers leads.
+    Leader(Target),
+    /// There is a leader, and it is none of the servers.
+    OtherLeader(Target),
     /// The servers have equal stores. An empty list stands for all live servers.
     StoresEqual(Vec<Target>),
     /// The servers have equal chains. An empty list stands for all live servers.
     ChainsEqual(Vec<Target>),
-    /// The chain of one server begins with the whole chain of another.
-    Prefix {
-        /// The server with the shorter chain.
-        of: NodeReference,
-        /// The server with the longer chain.
-        whole: NodeReference,
-    },
-    /// The server is alive.
-    Alive(NodeReference),
+    /// The chain of the second server begins with the whole chain of the first.
+    Prefix([Target; 2]),
+    /// Each of the servers is alive.
+    Alive(Vec<Target>),
     /// The operation with this name has been answered.
     Answered(String),
     /// A command has this output at each of these nodes.
@@ -159,58 +174,73 @@ impl WantedOutput {
 }
 
 /// The words with which a claim begins.
-const SUBJECTS: [&str; 11] =
-    ["get", "leader", "stores", "chains", "chain", "alive", "answered", "exec", "output", "outputs", "exit"];
+const SUBJECTS: [&str; 12] =
+    ["get", "leader", "store", "stores", "chains", "chain", "alive", "answered", "exec", "output", "outputs", "exit"];
 
 impl Claim {
-    /// Returns the servers of a claim that can be about several.
+    /// Returns the servers of a claim about their state.
     #[must_use]
     pub fn targets(&self) -> &[Target] {
-        if let Self::StoresEqual(targets) | Self::ChainsEqual(targets) = self { targets } else { &[] }
+        match self {
+            Self::Store { servers, .. }
+            | Self::ChainLength(servers, _)
+            | Self::StoresEqual(servers)
+            | Self::ChainsEqual(servers)
+            | Self::Alive(servers) => servers,
+            Self::Leader(server) | Self::OtherLeader(server) => std::slice::from_ref(server),
+            Self::Prefix(servers) => servers,
+            Self::Get { .. }
+            | Self::LeaderCount(_)
+            | Self::Answered(_)
+            | Self::Exec { .. }
+            | Self::Output(..)
+            | Self::OutputsEqual(_)
+            | Self::Exit(_) => &[],
+        }
     }
 
     /// Returns whether the claim is about leaders.
     #[must_use]
     pub fn is_about_leaders(&self) -> bool {
-        matches!(self, Self::LeaderCount(_) | Self::Leader(_))
+        matches!(self, Self::LeaderCount(_) | Self::Leader(_) | Self::OtherLeader(_))
     }
 }
 
 /// Writes the expectation as scripts do.
 impl fmt::Display for Expectation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.sense {
-            ClaimSense::Holds => write!(formatter, "{}", self.claim),
-            ClaimSense::HoldsNot => write!(formatter, "not {}", self.claim),
+        if self.sense == ClaimSense::HoldsNot && !self.is_inequality {
+            formatter.write_str("not ")?;
         }
-    }
-}
-
-/// Writes the claim as scripts do.
-impl fmt::Display for Claim {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let equals = if self.is_inequality { " != " } else { " == " };
         let of = |targets: &[Target]| match targets {
             [] => String::new(),
             targets => format!(" {}", in_a_list(targets, ",")),
         };
-        match self {
-            Self::Get { client, key, value } => match quote_all([key.as_str(), value].into_iter()) {
-                Some(words) => write!(formatter, "get {client} {}", words.join(" == ")),
-                None => write!(formatter, "get {client} {key} == {value}"),
-            },
-            Self::LeaderCount(count) => write!(formatter, "leader count == {count}"),
-            Self::Leader(server) => write!(formatter, "leader == {server}"),
-            Self::StoresEqual(targets) => write!(formatter, "stores equal{}", of(targets)),
-            Self::ChainsEqual(targets) => write!(formatter, "chains equal{}", of(targets)),
-            Self::Prefix { of, whole } => write!(formatter, "chain {of} prefix-of {whole}"),
-            Self::Alive(server) => write!(formatter, "alive {server}"),
-            Self::Answered(name) => write!(formatter, "answered {name}"),
-            Self::Exec { nodes, command: (command, _), wanted } => {
-                write!(formatter, "exec {} {} {wanted}", in_a_list(nodes, ","), in_quotes(command))
+        let entry = |key: &str, value: &str| match quote_all([key, value].into_iter()) {
+            Some(words) => words.join(equals),
+            None => [key, value].join(equals),
+        };
+        // In an inequality, the first `==` of the condition is its operator.
+        let output = |wanted: &WantedOutput| format!(" {wanted}").replacen(" == ", equals, 1);
+        match &self.claim {
+            Claim::Get { client, key, value } => write!(formatter, "get {client} {}", entry(key, value)),
+            Claim::Store { servers, key, value } => write!(formatter, "store{} {}", of(servers), entry(key, value)),
+            Claim::ChainLength(servers, wanted) => write!(formatter, "chain{} length {wanted}", of(servers)),
+            Claim::LeaderCount(wanted) => write!(formatter, "leader count {wanted}"),
+            Claim::Leader(server) => write!(formatter, "leader == {server}"),
+            Claim::OtherLeader(server) => write!(formatter, "leader != {server}"),
+            Claim::StoresEqual(targets) => write!(formatter, "stores equal{}", of(targets)),
+            Claim::ChainsEqual(targets) => write!(formatter, "chains equal{}", of(targets)),
+            Claim::Prefix([part, whole]) => write!(formatter, "chain {part} prefix-of {whole}"),
+            Claim::Alive(servers) => write!(formatter, "alive{}", of(servers)),
+            Claim::Answered(name) => write!(formatter, "answered {name}"),
+            Claim::Exec { nodes, command: (command, _), wanted } => {
+                write!(formatter, "exec{} {}{}", of(nodes), in_quotes(command), output(wanted))
             }
-            Self::Output(nodes, wanted) => write!(formatter, "output{} {wanted}", of(nodes)),
-            Self::OutputsEqual(targets) => write!(formatter, "outputs equal{}", of(targets)),
-            Self::Exit(nodes) => write!(formatter, "exit{}", of(nodes)),
+            Claim::Output(nodes, wanted) => write!(formatter, "output{}{}", of(nodes), output(wanted)),
+            Claim::OutputsEqual(targets) => write!(formatter, "outputs equal{}", of(targets)),
+            Claim::Exit(nodes) => write!(formatter, "exit{}", of(nodes)),
         }
     }
 }
@@ -236,30 +266,35 @@ parameter_kinds! {
 
 impl<'r> ArgumentReader<'r> {
     fn expectation(&mut self, word: &Word<'r>) -> Option<Expectation> {
-        let (sense, subject) = match word.text {
+        let (written, subject) = match word.text {
             "not" => (ClaimSense::HoldsNot, self.word_behind(word, &SUBJECTS.join("|"))?),
             _ => (ClaimSense::Holds, word.clone()),
         };
-        let claim = self.claim(&subject, sense);
+        let mut sense = written;
+        let claim = self.claim(&subject, &mut sense);
         if claim.is_none() {
             // The words after an invalid claim may belong to it.
             self.skip_rest();
         }
-        claim.map(|claim| Expectation { sense, claim })
+        claim.map(|claim| Expectation { sense, claim, is_inequality: sense != written })
     }
 
-    /// Parses the claim that begins with `subject`.
-    fn claim(&mut self, subject: &Word<'r>, sense: ClaimSense) -> Option<Claim> {
+    /// Parses the claim that begins with `subject`. A `!=` that means `not` changes `sense`.
+    fn claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         match subject.text {
-            "get" => self.get_claim(subject),
+            "get" => self.get_claim(subject, sense),
+            "store" if self.peek().is_some_and(|word| word.text == "equal") => {
+                self.refuse_as(subject, "expected `stores equal`, found `store equal`", "did you mean `stores`?")
+            }
+            "store" => self.store_claim(subject, sense),
             "leader" => self.leader_claim(subject),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
                 self.refuse_as(subject, "expected `chains equal`, found `chain equal`", "did you mean `chains`?")
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
-            "chain" => self.prefix_claim(subject),
-            "alive" => self.server_behind(subject).map(|(server, _)| Claim::Alive(server)),
+            "chain" => self.chain_claim(subject),
+            "alive" => self.servers_behind(subject).map(|(servers, _)| Claim::Alive(servers)),
             "answered" => {
                 let name = self.word_behind(subject, "NAME")?;
                 if self.has_begun(&name) { Some(Claim::Answered(name.text.to_owned())) } else { None }
@@ -289,14 +324,36 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `get C KEY == VALUE`.
-    fn get_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+    fn get_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         let client = self.word_behind(subject, "CLIENT KEY == VALUE")?;
         // An unknown client is no reason to stop: the words after it are checked as well.
         let reference = self.known_node(Some(NodeKind::Client), &client);
-        let (key, key_text) = self.datum_behind(&client, "KEY == VALUE")?;
-        let equals = self.equals_behind(&key, "VALUE")?;
+        let (key, value) = self.entry_behind(&client, sense)?;
+        Some(Claim::Get { client: reference?, key, value })
+    }
+
+    /// Parses `store SERVERS KEY == VALUE`.
+    fn store_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
+        let (servers, word) = self.servers_behind(subject)?;
+        let (key, value) = self.entry_behind(&word, sense)?;
+        Some(Claim::Store { servers, key, value })
+    }
+
+    /// Parses `KEY == VALUE` or `KEY != VALUE` after the word `before`.
+    fn entry_behind(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<(String, String)> {
+        let (word, key) = self.datum_behind(before, "KEY == VALUE")?;
+        let equals = self.equals_behind(&word, "VALUE")?;
+        self.negate_if_unequal(&equals, sense)?;
         let (_, value) = self.datum_behind(&equals, "VALUE")?;
-        Some(Claim::Get { client: reference?, key: key_text, value })
+        Some((key, value))
+    }
+
+    /// Negates the claim if its operator is `!=`. Reports a second negation.
+    fn negate_if_unequal(&mut self, operator: &Word<'_>, sense: &mut ClaimSense) -> Option<()> {
+        if operator.text == "!=" && std::mem::replace(sense, ClaimSense::HoldsNot) == ClaimSense::HoldsNot {
+            return self.refuse(operator, "cannot be combined with `not`", "remove `not`, and write `==`");
+        }
+        Some(())
     }
 
     /// Parses the key or value after the word `before`. Returns its word and its text.
@@ -308,7 +365,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `exec NODES "COMMAND" == TEXT`, or the same with `contains TEXT` or `matches REGEX`.
-    fn exec_claim(&mut self, subject: &Word<'r>, sense: ClaimSense) -> Option<Claim> {
+    fn exec_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
         let nodes = self.listed_targets(None, &node);
         let command = self.argument_behind(&node, Syntax::Text, "\"COMMAND\"")?;
@@ -318,16 +375,17 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `== TEXT`, `contains TEXT` or `matches REGEX` after the word `before`.
-    fn wanted_output(&mut self, before: &Word<'_>, sense: ClaimSense) -> Option<WantedOutput> {
+    fn wanted_output(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<WantedOutput> {
         let relation = self.word_behind(before, "== TEXT")?;
-        if !["==", "contains", "matches"].contains(&relation.text) {
+        if !["==", "!=", "contains", "matches"].contains(&relation.text) {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
         }
+        self.negate_if_unequal(&relation, sense)?;
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
         let word = self.argument_behind(&relation, if is_quoted { Syntax::Text } else { Syntax::Word }, "TEXT")?;
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
         let condition = |text: &str| match relation.text {
-            "==" => Ok(WantedOutput::Equal(text.to_owned())),
+            "==" | "!=" => Ok(WantedOutput::Equal(text.to_owned())),
             "contains" => Ok(WantedOutput::Containing(text.to_owned())),
             _ => OutputPattern::new(text).map(WantedOutput::Matching),
         };
@@ -337,7 +395,7 @@ impl<'r> ArgumentReader<'r> {
         };
         let bare = without_punctuation(&wanted);
         let has_other_quotes = !is_quoted && (bare.is_empty() || !wanted.starts_with(bare));
-        if sense == ClaimSense::HoldsNot
+        if *sense == ClaimSense::HoldsNot
             && has_other_quotes
             && let Ok(bare) = condition(bare)
         {
@@ -351,15 +409,21 @@ impl<'r> ArgumentReader<'r> {
         let is_counted = self.peek().is_some_and(|word| word.text.split("==").next() == Some("count"));
         if !is_counted {
             let equals = self.equals_behind(subject, "SERVER")?;
-            return self.server_behind(&equals).map(|(server, _)| Claim::Leader(server));
+            let word = self.word_behind(&equals, "SERVER")?;
+            return match self.target(Some(NodeKind::Server), &word)? {
+                // The result would follow from the role, or from a random choice.
+                Target::Role(_) => {
+                    self.refuse(&word, "cannot be compared with the leader", "expected a server, or a name from `let`")
+                }
+                server if equals.text == "==" => Some(Claim::Leader(server)),
+                server => Some(Claim::OtherLeader(server)),
+            };
         }
         let count = self.word_behind(subject, "count")?;
         if self.lacks_spaces(&count) {
             return None;
         }
-        let equals = self.equals_behind(&count, "N")?;
-        let number = self.word_behind(&equals, "N")?;
-        self.number(&number).map(|(number, _)| Claim::LeaderCount(number))
+        self.number_condition(&count).map(Claim::LeaderCount)
     }
 
     /// Parses `equal`, and the servers after it, if there are any.
@@ -376,28 +440,38 @@ impl<'r> ArgumentReader<'r> {
         self.listed_targets(Some(NodeKind::Server), &servers)
     }
 
-    /// Parses `chain S prefix-of S`.
-    fn prefix_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
-        let (of, word) = self.server_behind(subject)?;
-        let prefix = self.keyword_behind(&word, "prefix-of")?;
-        let (whole, word) = self.server_behind(&prefix)?;
-        if of.name == whole.name {
-            let expected = "a chain is always a prefix of itself; expected a different server";
-            return self.refuse_as(&word, "`prefix-of` requires two different servers", expected);
+    /// Parses `chain SERVERS length == N` or `chain S prefix-of S`.
+    fn chain_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+        let (servers, first) = self.servers_behind(subject)?;
+        let relation = self.word_behind(&first, "length|prefix-of")?;
+        match relation.text {
+            "length" => return Some(Claim::ChainLength(servers, self.number_condition(&relation)?)),
+            "prefix-of" => {}
+            _ => return self.refuse_in_place_of("length` or `prefix-of", &relation),
         }
-        Some(Claim::Prefix { of, whole })
+        let (others, second) = self.servers_behind(&relation)?;
+        match (&servers[..], &others[..]) {
+            ([part], [whole]) if part == whole => {
+                let expected = "a chain is always a prefix of itself; expected a different server";
+                self.refuse_as(&second, "`prefix-of` requires two different servers", expected)
+            }
+            ([part], [whole]) if part.is_single() && whole.is_single() => {
+                Some(Claim::Prefix([part.clone(), whole.clone()]))
+            }
+            _ => self.refuse(&relation, "compares two single servers", "expected one server on each side"),
+        }
     }
 
-    /// Parses the server after the word `before`. Also returns its word.
-    fn server_behind(&mut self, before: &Word<'_>) -> Option<(NodeReference, Word<'r>)> {
+    /// Parses the servers after the word `before`. Also returns their first word.
+    fn servers_behind(&mut self, before: &Word<'_>) -> Option<(Vec<Target>, Word<'r>)> {
         let word = self.word_behind(before, "SERVER")?;
-        self.known_node(Some(NodeKind::Server), &word).map(|server| (server, word))
+        self.listed_targets(Some(NodeKind::Server), &word).map(|servers| (servers, word))
     }
 
-    /// Returns the word `==` after the word `before`. If `==` is a part of one of its neighbours, that is reported.
+    /// Returns `==` or `!=` after the word `before`. If `==` is a part of one of its neighbours, that is reported.
     fn equals_behind(&mut self, before: &Word<'r>, behind: &str) -> Option<Word<'r>> {
         match self.next_word() {
-            Some(word) if word.text == "==" => Some(word),
+            Some(word) if ["==", "!="].contains(&word.text) => Some(word),
             Some(word) if word.text.starts_with("==") => {
                 self.lacks_spaces(&word);
                 None
@@ -412,7 +486,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns whether `==` is a part of the word instead of a word of its own. If it is, that is reported.
-    fn lacks_spaces(&mut self, word: &Word<'_>) -> bool {
+    pub(super) fn lacks_spaces(&mut self, word: &Word<'_>) -> bool {
         let Some((one, other)) = word.text.split_once("==") else { return false };
         let written = format!("{one} == {other}");
         self.refuse::<()>(word, "needs spaces around `==`", format!("expected `{}`", written.trim()));

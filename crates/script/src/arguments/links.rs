@@ -23,7 +23,7 @@ use crate::arguments::kind::{ParameterKind, ReadValue, parameter_kinds, with_tex
 use crate::arguments::reader::ArgumentReader;
 use crate::parameter::Syntax;
 use crate::reference::{ARROW, Role, Target, in_a_list, looks_like_a_name};
-use crate::words::Word;
+use crate::words::{Word, WordForm};
 
 /// The links that a command names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,13 +60,13 @@ pub(super) const EVERYBODY: &str = "*";
 const NEXT: &str = "next";
 
 impl LinkSelector {
-    /// Returns the directed links, each once, in ascending order. `all` are the nodes that have joined, and `of_role`
-    /// returns the nodes of a role. A node has no link to itself.
+    /// Returns the directed links, each once, in ascending order. `all` are the nodes that have joined, and `nodes_of`
+    /// returns the nodes of a role or name. A node has no link to itself.
     #[must_use]
-    pub fn directed(&self, all: &[NodeName], of_role: impl Fn(Role) -> Vec<NodeName>) -> Vec<(NodeName, NodeName)> {
+    pub fn directed(&self, all: &[NodeName], nodes_of: impl Fn(&Target) -> Vec<NodeName>) -> Vec<(NodeName, NodeName)> {
         let mut links = BTreeSet::new();
-        for from in self.from.names(all, &of_role) {
-            for to in self.to.names(all, &of_role) {
+        for from in self.from.names(all, &nodes_of) {
+            for to in self.to.names(all, &nodes_of) {
                 if from == to {
                     continue;
                 }
@@ -89,10 +89,10 @@ impl LinkSelector {
 }
 
 impl LinkEnd {
-    fn names(&self, all: &[NodeName], of_role: impl Fn(Role) -> Vec<NodeName>) -> Vec<NodeName> {
+    fn names(&self, all: &[NodeName], nodes_of: impl Fn(&Target) -> Vec<NodeName>) -> Vec<NodeName> {
         let names_of = |target: &Target| match target {
             Target::Node(reference) => vec![reference.name],
-            Target::Role(role) => of_role(*role),
+            Target::Role(_) | Target::Named(_) => nodes_of(target),
         };
         match self {
             Self::All => all.to_vec(),
@@ -197,7 +197,7 @@ impl<S: Choices> ParameterKind for Groups<S> {
 
     fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
         let shapes = words_of(&<S as Choices>::choices());
-        if shapes.contains(&word.text) {
+        if shapes.contains(&word.text) && !reader.known.servers.contains_key(word.text) {
             return S::read(reader, name, word).map(|(shape, text)| (Grouping::Shape(shape), text));
         }
         let groups = reader.groups(&shapes, word)?;
@@ -269,14 +269,33 @@ impl<'r> ArgumentReader<'r> {
                 word = self.word_behind(&word, MISSING)?;
             }
         }
-        // A word that looks like a name is the type of the messages, unless it is a role.
-        if !looks_like_a_name(word.text) || Role::of(word.text).is_some() {
+        if !self.is_message_type(word.text) {
             return Some(MessageSelector { next, kind: None, links: self.links(&word)? });
         }
         let kind = word.text.to_owned();
         self.parsed.message_types.push(kind.clone());
         let first = self.word_behind(&word, "A [->] B")?;
         Some(MessageSelector { next, kind: Some(kind), links: self.links(&first)? })
+    }
+
+    /// Returns whether the word that was just read is a message type, and not the first end of links.
+    fn is_message_type(&self, word: &str) -> bool {
+        if !self.known.are_targets(word) {
+            return looks_like_a_name(word);
+        }
+        // A user's program may have messages of this type. They are meant if two more ends follow.
+        let may_be_type = Role::of(word) == Some(Role::Follower) || self.known.servers.contains_key(word);
+        let mut ahead = self.words.clone();
+        let (mut ends, mut previous) = (0, word);
+        while let Some(Word { text, .. }) = ahead.next(WordForm::Plain) {
+            let continues = text == ARROW || text.starts_with(',') || previous.ends_with(',');
+            if !continues && text != EVERYBODY && !self.known.are_targets(text.trim_end_matches(',')) {
+                break;
+            }
+            ends += usize::from(!continues);
+            previous = text;
+        }
+        may_be_type && ends >= 2
     }
 
     /// Parses groups of nodes separated by `|`. A single word that is no node is reported as an unknown one of the

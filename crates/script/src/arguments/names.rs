@@ -1,6 +1,6 @@
-//! Parameters that are names: of operations and of snapshots.
+//! Parameters that are names: of operations, of servers and of snapshots.
 
-use splitbrain_core::base::limits;
+use splitbrain_core::base::{NodeKind, limits};
 
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
@@ -8,6 +8,7 @@ use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::NameUse;
 use crate::nearest::nearest;
+use crate::reference::{NamedServers, Role, Target, in_a_list, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -17,24 +18,56 @@ parameter_kinds! {
     BegunOperation: String, Word => |reader, _, word| reader.begun_operation(word);
     /// A new name for a snapshot, and for its file: letters, digits, `-`, `_` and `.`.
     NewSnapshot: String, Word => |reader, _, word| reader.new_snapshot(word);
+    /// A name for servers, followed by `=`. It may replace an earlier definition, so that a loop can contain one.
+    NewServerName: String, Name => |reader, _, word| reader.new_server_name(word);
+    /// The servers for which the [`NewServerName`] before them will stand.
+    ServersToName: Vec<Target>, Nodes => |reader, _, word| {
+        let targets = reader.listed_targets(Some(NodeKind::Server), word)?;
+        if let Some(named) = &mut reader.parsed.new_names.servers {
+            named.is_single = matches!(&targets[..], [only] if only.is_single());
+        }
+        let text = in_a_list(&targets, ",");
+        Some((targets, text))
+    };
 }
+
+/// The words that have another meaning where servers can stand.
+const KEYWORDS: [&str; 4] = ["next", "equal", "within", "every"];
 
 /// The name that no snapshot may have, since the transcript has it among the golden files of a script.
 const TRANSCRIPT: &str = "transcript";
 
 impl ArgumentReader<'_> {
     fn new_operation(&mut self, word: &Word<'_>) -> ReadValue<String> {
+        let name = self.name_before_equals("operation", word)?;
+        self.new_name(NameUse::Begins, &name)
+    }
+
+    fn new_server_name(&mut self, word: &Word<'_>) -> ReadValue<String> {
+        let name = self.name_before_equals("server", word)?;
+        if !looks_like_a_name(name.text) {
+            return self.refuse(&name, "looks like a node ID", "choose another name, such as `old`");
+        }
+        if Role::of(name.text).is_some() || KEYWORDS.contains(&name.text) {
+            return self.refuse(&name, "is a reserved word", "choose another name, such as `old`");
+        }
+        self.parsed.new_names.servers = Some(NamedServers { name: name.text.to_owned(), is_single: true });
+        Some((name.text.to_owned(), name.text.to_owned()))
+    }
+
+    /// Parses `NAME =`. `what` is the kind of thing that gets the name.
+    fn name_before_equals<'l>(&mut self, what: &str, word: &Word<'l>) -> Option<Word<'l>> {
         let name = self.cut_at('=', word)?;
         let is_name = name.text.starts_with(|c: char| c.is_ascii_alphabetic())
             && name.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
         if !is_name {
             let expected = "expected a letter, then letters, digits, _ or -";
             if name.text.is_empty() {
-                return self.refuse_as(&name, "the operation name is missing before `=`", expected);
+                return self.refuse_as(&name, &format!("the {what} name is missing before `=`"), expected);
             }
-            return self.refuse(&name, "is not a valid operation name", expected);
+            return self.refuse(&name, &format!("is not a valid {what} name"), expected);
         }
-        self.new_name(NameUse::Begins, &name)
+        Some(name)
     }
 
     fn begun_operation(&mut self, word: &Word<'_>) -> ReadValue<String> {

@@ -173,11 +173,14 @@ impl<'r> ArgumentReader<'r> {
         read.into_iter().collect()
     }
 
-    /// Parses a node of the kind `wanted`, or of any kind, or a role.
+    /// Parses a node of the kind `wanted`, or of any kind, a role, or a name for servers.
     pub(super) fn target(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<Target> {
         if let Some(role) = Role::of(word.text) {
             self.parsed.roles.push(role);
             return Some(Target::Role(role));
+        }
+        if let Some(named) = self.known.servers.get(word.text) {
+            return Some(Target::Named(named.clone()));
         }
         if !looks_like_a_name(word.text) {
             return self.known_node(wanted, word).map(Target::Node);
@@ -188,12 +191,13 @@ impl<'r> ArgumentReader<'r> {
             self.skip_rest();
             return self.refuse(word, "is not a node name such as s1", format!("write {} as {node}", node.in_words()));
         }
-        self.report(word.range.clone(), |_, place| {
+        self.report(word.range.clone(), |reader, place| {
             let words = Role::EVERY.map(Role::word);
+            let names = reader.known.servers.keys().map(String::as_str);
             let found = in_backquotes(word.text);
             Diagnostic::new(format!("expected a node such as `s1` or a role such as `leader`, found {found}"), place)
                 .label(format!("expected a node such as 1, s1 or c1, or one of {}", words.join(", ")))
-                .did_you_mean(nearest_choice(word.text, words))
+                .did_you_mean(nearest_choice(word.text, words.into_iter().chain(names)))
         });
         None
     }
@@ -202,6 +206,12 @@ impl<'r> ArgumentReader<'r> {
     fn id(&mut self, word: &Word<'_>) -> Option<NodeId> {
         match NodeId::of(word.text) {
             Some(id) => Some(id),
+            None if word.range.end < self.behind_name => {
+                self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1")
+            }
+            None if self.known.servers.contains_key(word.text) => {
+                self.refuse(word, "is only known at run time", "this argument needs a fixed node, such as s1 or c1")
+            }
             None => self.refuse(word, "is not a node ID such as 1, s1 or c1", what_an_id_is(word.text)),
         }
     }

@@ -420,7 +420,11 @@ impl<'r> ArgumentReader<'r> {
     /// Parses the arguments of the form `key=value`, and those behind a keyword, in any order.
     fn read_with_keys(&mut self, fields: &mut [FieldReader<'_>]) {
         let mut were_known = true;
-        while let Some(word) = self.next_word() {
+        loop {
+            if self.read_text_with_key(fields) {
+                continue;
+            }
+            let Some(word) = self.next_word() else { break };
             if let Some(index) = self.command.parameters.iter().position(|known| known.keyword() == Some(word.text)) {
                 if !self.read_behind_keyword(fields, index, word) {
                     return;

@@ -1,11 +1,12 @@
-//! Parses `NODES: TEXT` for nodes whose own programs read the text. It is short for `type NODES "TEXT"`.
+//! Parses `NODES: TEXT` for nodes whose own programs read the text. It is short for `type NODES "TEXT"`. For built-in
+//! servers, `all: printStore` is short for `printStore all`.
 
 use std::sync::Arc;
 
 use splitbrain_core::base::NodeKind;
 
 use crate::consoles::LineReader;
-use crate::names::{NodeId, names_nodes};
+use crate::names::NodeId;
 use crate::nearest::nearest;
 use crate::parser::LineParser;
 use crate::parser::console::take_console;
@@ -25,18 +26,33 @@ impl<A> LineParser<A> {
         name: Word<'_>,
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
-        match self.table.typing.as_ref().zip(self.nodes_that_read(line, &name)) {
-            Some((typing, nodes)) => self.read_typed_line(typing.command, line, &nodes, outer),
-            None => {
-                let typed = take_console(line, name, &mut self.diagnostics)?;
-                self.read_command(&typed, outer)
-            }
+        if let Some((typing, nodes)) = self.table.typing.as_ref().zip(self.nodes_that_read(line, &name)) {
+            return self.read_typed_line(typing.command, line, &nodes, outer);
         }
+        if let Some(typed) = self.at_selected_consoles(line, &name) {
+            let mut statement = self.read_command(&typed, outer)?;
+            // The statement has no single console, so its canonical text needs the name that scripts use.
+            let parsed = Arc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
+            parsed.typed_name = parsed.command.name;
+            return Some(statement);
+        }
+        let typed = take_console(line, name, &mut self.diagnostics)?;
+        self.read_command(&typed, outer)
+    }
+
+    /// Returns the command after a colon that follows a list, a role or a name.
+    fn at_selected_consoles<'l>(&self, line: SourceLine<'l>, name: &Word<'l>) -> Option<TypedCommand<'l>> {
+        let (nodes, _) = name.text.split_once(':')?;
+        if NodeId::of(nodes).is_some() || !self.known.are_targets(nodes) {
+            return None;
+        }
+        let nodes = Word::at(name.range.start, nodes);
+        Some(TypedCommand { line, name: command_name(line.text, nodes.range.end + 1)?, node: Some(nodes) })
     }
 
     /// Returns the nodes before the colon, if their programs get the text after it.
     fn nodes_that_read<'l>(&self, line: SourceLine<'l>, name: &Word<'l>) -> Option<Word<'l>> {
-        let (nodes, _) = name.text.split_once(':').filter(|(nodes, _)| names_nodes(nodes))?;
+        let (nodes, _) = name.text.split_once(':').filter(|(nodes, _)| self.known.are_targets(nodes))?;
         let nodes = Word::at(name.range.start, nodes);
         let text = line.text[nodes.range.end + 1..].trim_matches(SPACES);
         let single = NodeId::of(nodes.text);

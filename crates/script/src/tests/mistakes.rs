@@ -570,7 +570,7 @@ fn a_partition_in_two_words() {
      --> a.txt:5:11
       |
     5 | partition majorities ring
-      |           ^^^^^^^^^^ expected a node such as 1, s1 or c1, or one of all, majority, minority, random, leader, followers
+      |           ^^^^^^^^^^ expected a node such as 1, s1 or c1, or one of all, majority, minority, random, leader, follower, followers
       |
       = help: did you mean `majority`?
               usage: partition NODE... | NODE... or halves or one

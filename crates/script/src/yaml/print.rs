@@ -3,6 +3,7 @@
 use splitbrain_core::base::NodeName;
 
 use crate::command::Phase;
+use crate::names::names_nodes;
 use crate::notation::SECTIONS;
 use crate::parameter::{Parameter, Syntax};
 use crate::table::{Script, Statement};
@@ -80,6 +81,11 @@ impl Printer {
 /// Returns a step without the `- ` of a list.
 pub(crate) fn step<A>(statement: &Statement<A>) -> String {
     if let Some([nodes, text]) = statement.typed_line() {
+        // A name for servers may also be that of a command.
+        if !names_nodes(nodes) {
+            let [console, line] = AT_KEYS;
+            return format!("{AT}: {{{console}: {}, {line}: {}}}", flow_scalar(nodes), flow_scalar(text));
+        }
         return format!("{}: {}", flow_scalar(nodes), flow_scalar(text));
     }
     if let Some(console) = &statement.console {
@@ -108,7 +114,7 @@ fn arguments<A>(statement: &Statement<A>) -> Option<String> {
         _ if statement.nested.is_some() || any(|one| one.key().is_some()) => pairs(statement),
         [(only, text)] if matches!(only.syntax, Syntax::Text | Syntax::Datum) => flow_scalar(text),
         [(only, text)] if only.syntax == Syntax::List && text.contains(' ') => list(text.split(' ')),
-        _ if any(|one| one.syntax == Syntax::Text) => pairs(statement),
+        _ if any(|one| matches!(one.syntax, Syntax::Text | Syntax::Name)) => pairs(statement),
         _ if any(|one| one.syntax == Syntax::Datum) => list(texts()),
         // Phrases such as `next 2 write s1 -> s2` are written as in a line.
         _ if given.iter().any(|(parameter, text)| parameter.keyword().is_some() || !is_simple(parameter, text)) => {
@@ -149,7 +155,7 @@ pub(crate) fn list<'w>(words: impl Iterator<Item = &'w str>) -> String {
 /// Returns whether an argument can be written as elements of a list: one or two words with a meaning of their own, or
 /// nodes.
 fn is_simple(parameter: &Parameter, text: &str) -> bool {
-    let are_nodes = parameter.syntax == Syntax::Nodes;
+    let are_nodes = parameter.syntax == Syntax::Nodes && names_nodes(text);
     let between = if are_nodes { ',' } else { ' ' };
     text.chars().all(|c| c.is_ascii_alphanumeric() || c == '.' || c == between)
         && (are_nodes || text.split(' ').count() <= 2)

@@ -9,7 +9,11 @@
 
 mod data;
 mod directives;
+mod guesses;
 mod links;
+mod server_names;
+
+use std::collections::BTreeSet;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::base::identity::parse_number;
@@ -19,7 +23,6 @@ use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{NAMES, PARAM, directive_in_yaml, meant_directive};
 use crate::excerpt::in_backquotes;
-use crate::names::names_nodes;
 use crate::nearest::nearest;
 use crate::notation::{SECTIONS, SKELETON};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
@@ -41,7 +44,13 @@ const NULL_LABEL: &str = "YAML reads this as null; add quotes if you mean a stri
 
 /// Converts the steps of a document to lines, in the order in which they are executed.
 pub(super) fn in_lines<A>(table: &Table<A>, root: &Node, diagnostics: &mut Diagnostics) -> Vec<MappedLine> {
-    let mut writer = StepWriter { table, diagnostics, steps: Vec::new(), line: MappedLine::default() };
+    let mut writer = StepWriter {
+        table,
+        diagnostics,
+        steps: Vec::new(),
+        line: MappedLine::default(),
+        server_names: BTreeSet::new(),
+    };
     writer.script(root);
     writer.steps
 }
@@ -53,6 +62,8 @@ struct StepWriter<'w, A> {
     steps: Vec<MappedLine>,
     /// The line of the current step.
     line: MappedLine,
+    /// The names that earlier steps gave to servers.
+    server_names: BTreeSet<String>,
 }
 
 impl<A> StepWriter<'_, A> {
@@ -133,7 +144,7 @@ impl<A> StepWriter<'_, A> {
             other => {
                 let place = if let Content::Null = other { of.place } else { node.place };
                 let what = format!("{} must be a list of steps, found {}", in_backquotes(&of.text), other.called());
-                self.refuse(place, what, "a list is expected here", "each step begins with `- `, as in `- heal`");
+                self.refuse(place, what, "a list is expected here", guesses::advice_for_list(&of.text));
             }
         }
     }
@@ -184,6 +195,7 @@ impl<A> StepWriter<'_, A> {
         if self.line.text.contains('$') {
             self.line.step = value.map(|value| directives::flow_pair(name, value));
         }
+        self.note_server_name();
         // A refused step still needs a part, from which its line gets its place.
         if self.line.text.is_empty() {
             self.line.push("", name.place);
@@ -196,7 +208,7 @@ impl<A> StepWriter<'_, A> {
         if name.text == AT {
             return self.at_console(name, value);
         }
-        if (names_nodes(&name.text) || name.text.contains('$'))
+        if (self.are_consoles(&name.text) || name.text.contains('$'))
             && let Some(Node { content: Content::Text(typed), .. }) = value
         {
             return self.console_line(name, typed);
@@ -336,7 +348,9 @@ impl<A> StepWriter<'_, A> {
         // If the first parameter takes several nodes, all nodes at the beginning of the list are one argument:
         // `crash: [s1, s2]`.
         let targets = match parameters.first() {
-            Some(Parameter { syntax: Syntax::Nodes, .. }) => nodes.iter().take_while(|node| names_node(node)).count(),
+            Some(Parameter { syntax: Syntax::Nodes, .. }) => {
+                nodes.iter().take_while(|node| names_node(node) || self.is_server_name(command, node)).count()
+            }
             _ => 0,
         };
         let (first, nodes) = nodes.split_at(if targets > 1 { targets } else { 0 });
@@ -348,7 +362,10 @@ impl<A> StepWriter<'_, A> {
         for (index, node) in (usize::from(!first.is_empty())..).zip(nodes) {
             let has_place =
                 |parameter: &&Parameter| matches!(parameter.place, ArgumentPosition::InOrder | ArgumentPosition::AtEnd);
-            let parameter = behind_keyword.take().or_else(|| parameters.get(index).filter(has_place));
+            // A parameter that refines another one, as in `within 5s every 1s`, shares its element.
+            let mut counted =
+                parameters.iter().filter(|one| !matches!(one.place, ArgumentPosition::Behind { needs: Some(_), .. }));
+            let parameter = behind_keyword.take().or_else(|| counted.nth(index).filter(has_place));
             if let (Content::Text(text), None) = (&node.content, parameter) {
                 behind_keyword = parameters.iter().find(|parameter| parameter.keyword() == Some(&text.text));
             }
@@ -574,6 +591,7 @@ impl<A> StepWriter<'_, A> {
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
         let near = nearest(&key.text, known.iter().copied());
         let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
+        let near = guesses::advice_for_key(&key.text, known).map_or(near, |advice| advice + "\n");
         let label = expected_one_of(known);
         self.refuse(key.place, format!("unknown key {} {of}", in_backquotes(&key.text)), &label, near + help);
     }

@@ -6,7 +6,7 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
-use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
+use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Source, nearest_choice};
 
 use crate::experiment::command::{LeaderUse, Script, Statement};
 use crate::experiment::commands::TABLE;
@@ -36,8 +36,15 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     let mut diagnostics = Vec::new();
     let (mut is_networked, mut tells_leader) = (false, false);
     let mut requests = RequestCheck::default();
+    let mut is_in_block = false;
     for statement in statements {
         diagnostics.extend(check_arguments(statement));
+        match statement.command.phase {
+            Phase::Block => is_in_block = true,
+            Phase::BlockEnd => is_in_block = false,
+            _ if is_in_block => diagnostics.extend(check_in_block(statement)),
+            _ => {}
+        }
         let spec = statement.action.node_spec();
         if let Some(spec) = &spec {
             is_networked = spec.network.is_some();
@@ -82,6 +89,17 @@ pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
         let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
         Some(Diagnostic::new(text, place).label("put this command on a line of its own"))
     })
+}
+
+/// Refuses a command in a `par` block that would delay the start of the lines after it.
+#[must_use]
+pub fn check_in_block(statement: &Statement) -> Option<Diagnostic> {
+    if !statement.action.facts().takes_time {
+        return None;
+    }
+    let error =
+        Diagnostic::new(format!("this `{}` is not allowed inside `par`", statement.typed_name), statement.place);
+    Some(error.label("it lets time pass").help("run this command outside the block"))
 }
 
 /// Returns the first error of a command in a script for these protocols.

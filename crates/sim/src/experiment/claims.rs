@@ -14,13 +14,16 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::Part;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
-use splitbrain_script::{Claim, without_punctuation};
+use splitbrain_script::{Claim, NumberCondition, without_punctuation};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::inspection::{
-    Inspected, StoreEntries, first_lines, group_equal, inspect_all, names, quoted, store_entries,
+    Inspected, StoreEntries, chain_length, first_lines, group_equal, inspect, inspect_all, names, quoted, store_entries,
 };
 use crate::experiment::state::{Experiment, NamedOperation};
+
+/// What a claim has found if one of its roles matches nobody.
+const NO_SERVER: &str = "no such server";
 
 /// The result of checking a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,24 +76,26 @@ pub fn check_claim(
     claim: &Claim,
     named: Option<&[NodeName]>,
 ) -> Result<CheckResult, RunError> {
+    let servers = named.unwrap_or_default();
     match claim {
         // `expectations.rs` checks these claims itself, because they take time.
         Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => {
             unreachable!("it takes time")
         }
-        Claim::LeaderCount(_) | Claim::Leader(_) if !can_see_roles(experiment) => {
+        Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) if !can_see_roles(experiment) => {
             Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
         }
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
-        Claim::Leader(server) => Ok(check_leader(experiment, server.name)),
-        Claim::Alive(server) => Ok(if experiment.cluster.runs_program(server.name) {
-            CheckResult::new(true, format!("that {} is alive", server.name))
-        } else {
-            let death = describe_death(experiment, server.name);
-            CheckResult::new(false, format!("that {} is {death}", server.name))
-        }),
+        Claim::Leader(_) => Ok(check_leader(experiment, |leader| servers.contains(&leader))),
+        Claim::OtherLeader(_) => Ok(check_leader(experiment, |leader| !servers.contains(&leader))),
+        Claim::Alive(_) => check_each(servers, |server| Ok(check_alive(experiment, server))),
+        Claim::Store { key, value, .. } => check_each(servers, |server| check_value(experiment, server, key, value)),
+        Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
-        Claim::Prefix { of, whole } => check_prefix(experiment, of.name, whole.name),
+        Claim::Prefix(_) => match *servers {
+            [part, whole] => check_prefix(experiment, part, whole),
+            _ => Ok(CheckResult::unknown(NO_SERVER)),
+        },
         Claim::StoresEqual(_) => {
             let stores = inspect_all(experiment, &servers_of(experiment, named), store_entries)?;
             Ok(check_equal(stores, "store", |stores| (differing_keys(stores), "key")))
@@ -154,16 +159,75 @@ fn can_see_roles(experiment: &Experiment) -> bool {
         || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
 }
 
-fn check_leader_count(experiment: &Experiment, wanted: u64) -> CheckResult {
-    let leads = |server: &&NodeName| experiment.cluster.reported_status(**server).role == Some(ServerRole::Leader);
-    let found = experiment.servers.iter().filter(leads).count() as u64;
-    CheckResult::new(found == wanted, counted(found, "leader")).with_state(reported_roles(experiment), "server")
+/// Checks a claim about each of some servers. If it holds for only some, neither it nor its negation passes.
+fn check_each(
+    servers: &[NodeName],
+    mut check: impl FnMut(NodeName) -> Result<CheckResult, RunError>,
+) -> Result<CheckResult, RunError> {
+    let results = servers.iter().map(|server| check(*server)).collect::<Result<Vec<_>, _>>()?;
+    if let Some(undecided) = results.iter().find(|result| result.gap.is_some()) {
+        return Ok(undecided.clone());
+    }
+    let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
+    let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
+    let found: Vec<_> = results.into_iter().map(|result| result.found).collect();
+    Ok(CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) })
 }
 
-fn check_leader(experiment: &Experiment, wanted: NodeName) -> CheckResult {
+fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
+    let is_alive = experiment.cluster.runs_program(server);
+    let state = if is_alive { "alive".to_owned() } else { describe_death(experiment, server) };
+    CheckResult::new(is_alive, format!("{server} is {state}"))
+}
+
+/// Checks the value of a key in a server's own store. A missing key has the value `ERR_KEY`, as for a `get`.
+fn check_value(
+    experiment: &mut Experiment,
+    server: NodeName,
+    key: &str,
+    wanted: &str,
+) -> Result<CheckResult, RunError> {
+    let store = match inspect(experiment, server, SimulatedCluster::inspect_store)?.shown() {
+        Ok(store) => store,
+        Err(why) => return Ok(CheckResult::unknown(format!("{server} {why}"))),
+    };
+    // Consoles and workloads also write keys that are no strings. A script names them as they are printed.
+    let value_of = |key: &str| {
+        let entries = store.iter().filter(|(known, _)| known.to_string() == key);
+        entries.min_by_key(|(known, _)| !matches!(known, Value::Text(_))).map(|(_, value)| value.to_string())
+    };
+    let found = match value_of(key) {
+        Some(found) => found,
+        None if value_of(without_punctuation(key)).is_some() => return Ok(CheckResult::depending_on_quotes(key)),
+        None => ErrorCode::KEY_DOES_NOT_EXIST.err_name(),
+    };
+    if found != wanted && found == without_punctuation(wanted) {
+        return Ok(CheckResult::depending_on_quotes(wanted));
+    }
+    Ok(CheckResult::new(found == wanted, format!("{server} has `{}`", quoted(&found))))
+}
+
+fn check_length(
+    experiment: &mut Experiment,
+    server: NodeName,
+    wanted: NumberCondition,
+) -> Result<CheckResult, RunError> {
+    Ok(match inspect(experiment, server, chain_length)?.shown() {
+        Ok(length) => CheckResult::new(wanted.fits(length), format!("{server} has {}", counted(length, "block"))),
+        Err(why) => CheckResult::unknown(format!("{server} {why}")),
+    })
+}
+
+fn check_leader_count(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
+    let leads = |server: &&NodeName| experiment.cluster.reported_status(**server).role == Some(ServerRole::Leader);
+    let found = experiment.servers.iter().filter(leads).count() as u64;
+    CheckResult::new(wanted.fits(found), counted(found, "leader")).with_state(reported_roles(experiment), "server")
+}
+
+fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -> CheckResult {
     let leader = experiment.cluster.leader();
     let found = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("that the leader is {leader}"));
-    CheckResult::new(leader == Some(wanted), found).with_state(reported_roles(experiment), "server")
+    CheckResult::new(leader.is_some_and(is_wanted), found).with_state(reported_roles(experiment), "server")
 }
 
 fn reported_roles(experiment: &Experiment) -> Vec<String> {

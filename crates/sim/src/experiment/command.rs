@@ -106,6 +106,8 @@ pub struct CommandFacts<'c> {
     pub needs: NodeNeeds,
     /// The words for which it cannot be part of another command, because it must be certain to run.
     pub needs_own_line: Option<&'static str>,
+    /// Whether its arguments make it take time, although its phase does not say so.
+    pub takes_time: bool,
     /// The part of it that needs a protocol with a leader.
     pub(super) leader_use: Option<LeaderUse>,
 }

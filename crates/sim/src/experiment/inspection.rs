@@ -3,6 +3,7 @@
 use splitbrain_core::base::{NodeName, counted, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::Part;
 
 use crate::cluster::{Quoted, RunError, SimulatedCluster};
 use crate::experiment::state::Experiment;
@@ -69,6 +70,15 @@ pub fn store_entries(cluster: &mut SimulatedCluster, server: NodeName) -> Result
         entries.sort_by(|(one, _), (other, _)| one.cmp(other));
         entries
     }))
+}
+
+/// Reads the number of a server's committed blocks. Returns `None` if the server does not show its chain.
+pub fn chain_length(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<u64>, RunError> {
+    Ok(match cluster.summarize(server, Part::Chain)? {
+        Some(summary) => Some(summary.entries),
+        // Without a summary, the whole chain must be read.
+        None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
+    })
 }
 
 /// Groups servers with equal state. The groups are in the order of their first servers.

@@ -41,8 +41,8 @@ mod summary;
 mod transcript;
 
 pub use check::{
-    check, client_programs, joined_nodes, listed_protocols, networked_program, own_program, parse_checked, seed_of,
-    snapshot_names,
+    check, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program, own_program,
+    parse_checked, seed_of, snapshot_names,
 };
 pub use command::{
     Command, CommandFacts, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement,

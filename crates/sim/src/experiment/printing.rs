@@ -6,7 +6,7 @@
 use std::fmt::Display;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_script::{Role, Target};
+use splitbrain_script::Target;
 
 use crate::cluster::RunError;
 use crate::experiment::command::Statement;
@@ -33,7 +33,7 @@ pub fn print_each(
     eligible: Eligible,
     print: fn(&mut Experiment, NodeName, &str) -> Result<(), RunError>,
 ) -> Result<(), RunError> {
-    let is_single = matches!(targets, [Target::Node(_) | Target::Role(Role::Leader | Role::Random)]);
+    let is_single = matches!(targets, [only] if only.is_single());
     for node in resolve_targets(experiment, statement, targets, eligible)? {
         if !is_single {
             experiment.print(&format!("{node}:"))?;

@@ -6,6 +6,7 @@ use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, SKELETON, Topic, find_directive, hint_in_yaml, nearest};
 
 use crate::experiment::commands::TABLE;
+use crate::experiment::commands::expectations::CONDITIONS;
 
 /// The width of a line of help, in characters: that of a small terminal. Help is the same on every terminal.
 pub const HELP_WIDTH: usize = 80;
@@ -31,12 +32,19 @@ pub fn reference_at_prompt() -> String {
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
     let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "", HELP_WIDTH);
-    for command in TABLE.commands().chain(&*DIRECTIVES) {
-        text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
-        text.push_str(&paragraph(command.summary, "      ", HELP_WIDTH));
-        if !command.aliases.is_empty() {
-            text.push_str(&paragraph(&format!("also: {}", command.aliases.join(", ")), "      ", HELP_WIDTH));
+    for topic in Topic::ALL {
+        text.push_str(&format!("\nTopic: {}\n", topic.name()));
+        for command in commands_of(topic) {
+            text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
+            text.push_str(&paragraph(command.summary, "      ", HELP_WIDTH));
+            if !command.aliases.is_empty() {
+                text.push_str(&paragraph(&format!("also: {}", command.aliases.join(", ")), "      ", HELP_WIDTH));
+            }
         }
+    }
+    text.push_str("\nCONDITION is one of these, also with `!=`, and for N with `<`, `<=`, `>`, `>=`:\n");
+    for (condition, _) in CONDITIONS {
+        text.push_str(&format!("  {condition}\n"));
     }
     format!("{text}\n{}", syntax_notes(in_yaml, HELP_WIDTH))
 }
@@ -64,7 +72,8 @@ const SYNTAX: &str = "\
     A number refers to the node that joined with that id; s1 is server 1 and c1 is client 1. After `cluster`, a \
     number means a server or a client, whichever the command expects, and a server if it accepts both. SERVERS, NODES \
     and the ends of a link may be a list (s1,s3) or a selector that is resolved when the command runs: all, majority, \
-    minority, random and, if the protocol has a leader, leader or followers. `s1: printStore` runs a command at the \
+    minority, random and, if the protocol has a leader, leader, follower (one) or followers. A name from `let` \
+    works there too. `s1: printStore` runs a command at the \
     console of s1, and is the same as `printStore s1`. At a console, keys and values may be Python literals: `c1: put \
     'a' {'x': 1}`. `name(a, b)` is the same as `name a b`. `#` and `//` start a comment. Durations are written as \
     50ms, 2s, 1.5s, 10us or 1min.";

@@ -6,8 +6,11 @@
 //! others.
 //!
 //! The leader is the server that reports that it leads. Of several, it is the one with the greatest term.
+//!
+//! A name from `let` stands for its servers whether they are eligible or not, as a list of them would.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::trace::ScriptEvent;
@@ -21,21 +24,20 @@ use crate::experiment::state::Experiment;
 /// Says whether a role may stand for a server.
 pub type Eligible = fn(&SimulatedCluster, NodeName) -> bool;
 
-/// The nodes that each role of a command stands for.
-#[derive(Debug, Default)]
-pub struct ResolvedRoles(BTreeMap<Role, Vec<NodeName>>);
+/// The nodes that each role and name of a command stands for.
+#[derive(Debug)]
+pub struct ResolvedRoles {
+    roles: BTreeMap<Role, Vec<NodeName>>,
+    names: Rc<BTreeMap<String, Vec<NodeName>>>,
+}
 
 impl ResolvedRoles {
-    /// Returns the nodes that a role stands for.
-    pub fn of(&self, role: Role) -> Vec<NodeName> {
-        self.0.get(&role).cloned().unwrap_or_default()
-    }
-
     /// Returns the nodes that a target stands for.
     pub fn nodes_of(&self, target: &Target) -> Vec<NodeName> {
         match target {
             Target::Node(reference) => vec![reference.name],
-            Target::Role(role) => self.of(*role),
+            Target::Role(role) => self.roles.get(role).cloned().unwrap_or_default(),
+            Target::Named(named) => self.names.get(&named.name).cloned().unwrap_or_default(),
         }
     }
 }
@@ -50,13 +52,18 @@ pub fn resolve_roles(
     eligible: Eligible,
 ) -> Result<ResolvedRoles, RunError> {
     let roles: BTreeSet<_> = statement.roles.iter().copied().collect();
-    let mut resolved = ResolvedRoles::default();
+    let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names: Rc::clone(&experiment.server_names) };
     if roles.is_empty() {
         return Ok(resolved);
     }
     let order = draw_order(experiment, statement.canonical());
     for role in roles {
         let leader = experiment.cluster.leader();
+        let mut order = order.clone();
+        if role == Role::Follower {
+            // A dead or paused server follows nobody, so it is the last choice.
+            order.sort_by_key(|server| !experiment.cluster.is_running(*server));
+        }
         let mut servers = select(role, &order, leader, |server| eligible(&experiment.cluster, server));
         servers.sort_unstable();
         let (word, wanted, found) = (role.word(), wanted_count(role, order.len()), servers.len());
@@ -68,7 +75,7 @@ pub fn resolve_roles(
                 experiment.warn(&RunWarning::IncompleteRole(word, wanted, found))?;
             }
         }
-        resolved.0.insert(role, servers);
+        resolved.roles.insert(role, servers);
     }
     Ok(resolved)
 }
@@ -117,7 +124,7 @@ fn wanted_count(role: Role, servers: usize) -> usize {
     match role {
         Role::Majority => majority,
         Role::Minority => servers.saturating_sub(majority),
-        Role::Random => 1,
+        Role::Random | Role::Follower => 1,
         // These roles have no minimum.
         Role::All | Role::Leader | Role::Followers => 0,
     }
@@ -132,6 +139,7 @@ fn select(
 ) -> Vec<NodeName> {
     let count = wanted_count(role, order.len());
     let servers = order.iter().copied().filter(|server| eligible(*server));
+    let follows = |server: &NodeName| leader.is_some_and(|leader| leader != *server);
     match role {
         Role::All => servers.collect(),
         Role::Majority | Role::Random => servers.take(count).collect(),
@@ -139,7 +147,8 @@ fn select(
         // are eligible.
         Role::Minority => servers.rev().take(count).collect(),
         Role::Leader => servers.filter(|server| Some(*server) == leader).collect(),
-        Role::Followers => servers.filter(|server| leader.is_some_and(|leader| leader != *server)).collect(),
+        Role::Follower => servers.filter(follows).take(count).collect(),
+        Role::Followers => servers.filter(follows).collect(),
     }
 }
 

@@ -275,6 +275,21 @@ impl Runner {
         })
     }
 
+    /// Returns the line with which a script does what this command does now, if that is another line. A script allows
+    /// for its delays from the beginning, but the nodes of this run have started without knowing of this one.
+    #[must_use]
+    pub fn line_without_lookahead(&self, statement: &Statement) -> Option<String> {
+        let known = &self.experiment.settings;
+        let mut ahead = Settings::default();
+        for one in statement.and_nested() {
+            one.action.prepare(&mut ahead);
+        }
+        let is_larger =
+            ahead.largest_link_delay > known.largest_link_delay || ahead.largest_disk_delay > known.largest_disk_delay;
+        let is_late = known.timeout.is_none() && !self.experiment.servers.is_empty();
+        (is_larger && is_late).then(|| format!("{} lookahead=off", statement.canonical()))
+    }
+
     /// Returns the node that a command joins, if the command must be prepared together with the joins that follow it.
     #[must_use]
     pub fn deferred_node(&self, statement: &Statement) -> Option<NodeName> {

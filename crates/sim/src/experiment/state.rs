@@ -22,6 +22,7 @@ mod unanswered;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
@@ -39,7 +40,7 @@ pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workload
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
-use splitbrain_core::wire::control::{Control, Timeouts};
+use splitbrain_core::wire::control::Control;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::WhenCondition;
@@ -57,6 +58,8 @@ pub struct Experiment {
     pub settings: Settings,
     /// All servers that ever joined, dead ones too.
     pub servers: BTreeSet<NodeName>,
+    /// The servers for which each name of the script stands.
+    pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
@@ -213,7 +216,7 @@ impl Experiment {
 
     fn start_with(&mut self, node: NodeName, program: &ServerProgram) -> Result<(), RunError> {
         let largest_delay = self.settings.largest_delay();
-        let mut timeouts = Timeouts::for_delay(largest_delay);
+        let mut timeouts = self.settings.timeouts();
         if !node.is_server() && self.servers.iter().any(|server| self.cluster.runs_foreign_program(*server)) {
             // A program for Maelstrom executes a repeated request twice, so its clients must not retry within the limit
             // of an operation. Under consensus they retry after a fifth of it all the same, so that a client of a dead
@@ -250,7 +253,7 @@ impl Experiment {
 
     /// Returns the configuration that a server gets when it starts.
     pub fn start_config(&self) -> StartConfig {
-        let timeouts = Timeouts::for_delay(self.settings.largest_delay());
+        let timeouts = self.settings.timeouts();
         let Settings { protocol_options, may_fail_reads, .. } = self.settings;
         StartConfig { members: self.members(), timeouts, protocol_options, may_fail_reads }
     }

@@ -187,7 +187,7 @@ impl ConsoleReader {
 fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>, Box<Diagnostic>> {
     let server = |target: &Target| match target {
         Target::Node(reference) => Ok(reference.name),
-        Target::Role(_) => Err(refuse_roles(statement)),
+        Target::Role(_) | Target::Named(_) => Err(refuse_roles(statement)),
     };
     targets.iter().map(server).collect()
 }

@@ -11,17 +11,20 @@ impl<A> StepWriter<'_, A> {
         self.line.push_key_or_value(text, *place);
     }
 
-    /// Appends a list of the form `[get, CLIENT, KEY, ==, VALUE]`, which may begin with `not`, and may go on with
-    /// `within`, a duration and a message. Returns false if the list has another form.
+    /// Appends a list of the form `[get, CLIENT, KEY, ==, VALUE]`, or the like with `store` or `!=`. It may begin with
+    /// `not`, and go on with `within`, `every` and a message. Returns false if the list has another form.
     pub(super) fn get_claim(&mut self, command: &CommandInfo, nodes: &[Node]) -> bool {
         let is = |index: usize, word: &str| {
             nodes.get(index).is_some_and(|node| matches!(&node.content, Content::Text(text) if text.text == word))
         };
         let get = usize::from(is(0, "not"));
-        if !is(get, "get") || !is(get + 3, "==") {
+        if !(is(get, "get") || is(get, "store")) || !(is(get + 3, "==") || is(get + 3, "!=")) {
             return false;
         }
-        let message = get + if is(get + 5, "within") { 7 } else { 5 };
+        let mut message = get + 5;
+        while is(message, "within") || is(message, "every") {
+            message += 2;
+        }
         for (index, node) in nodes.iter().enumerate() {
             let syntax = match &node.content {
                 _ if index == get + 2 || index == get + 4 => Syntax::Datum,
@@ -49,7 +52,7 @@ pub(super) fn would_lose_text(text: &str) -> bool {
     is_quoted
 }
 
-/// Returns whether a claim is about the result of a `get`.
+/// Returns whether a claim has a key and a value, as that of a `get` does.
 pub(super) fn is_get_claim(claim: &str) -> bool {
-    claim.split_whitespace().find(|word| *word != "not") == Some("get")
+    matches!(claim.split_whitespace().find(|word| *word != "not"), Some("get" | "store"))
 }

@@ -30,13 +30,13 @@ pub use networked::{
     CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
 };
 pub use placeholders::{Servers, fill_in_with_network};
-pub use splitbrain_core::base::placeholders::fill_in;
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
 
 use std::any::Any;
 use std::path::Path;
 
+use splitbrain_core::base::placeholders::fill_in;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::{Inspect, InspectOk};

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed, arguments,
+    Choice, Choices, CommandInfo, Diagnostic, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed,
+    SourceSpan, arguments,
 };
 
 use crate::cluster::RunError;
@@ -15,9 +17,14 @@ use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::execution::await_consoles;
 use crate::experiment::state::{Experiment, Settings};
 
+/// The shortest `timeout`. An election takes several round trips at the default delay.
+const MIN_TIMEOUT: Span = Span::milliseconds(10);
+/// The longest `timeout`. The time limits of commands are multiples of it.
+const MAX_TIMEOUT: Span = Span::seconds(600);
+
 arguments! {
     /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=chain|index] [prevote=on|off]
-    /// [within TIME]`
+    /// [timeout=TIMEOUT] [within TIME]`
     #[derive(Clone)]
     pub struct Cluster {
         servers: NewServers => key_and_name("servers", "N"),
@@ -26,6 +33,7 @@ arguments! {
         seed: Option<Seed> => key_and_name("seed", "NUMBER"),
         reads: Option<ReadModeChoice> => key_and_name("reads", "READS"),
         prevote: Option<PreVoteModeChoice> => key_and_name("prevote", "PREVOTE"),
+        timeout: Option<Duration> => key_and_name("timeout", "TIMEOUT"),
         time: Option<Duration> => behind("within"),
     }
 }
@@ -78,7 +86,11 @@ impl Command for Cluster {
                       its leadership with a majority, and then reads from its own store. Under raft, `prevote=off` \
                       disables the pre-vote, so a server increments its term without first checking that it could win \
                       the election. Multi-paxos ignores `prevote`. If the servers run your own program, the command \
-                      waits up to TIME for them to become ready.",
+                      waits up to TIME for them to become ready.\n\n\
+                      TIMEOUT (10ms to 10min) is the servers' election timeout, and the time after which clients retry. \
+                      The default is six times the largest delay anywhere in the script, and at least 300ms, so a slow \
+                      leader is never replaced. With `timeout`, no delay affects the lines before it. Only built-in \
+                      nodes and programs that use the node protocol receive TIMEOUT.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -110,6 +122,11 @@ impl Command for Cluster {
         // Clients start after the servers have answered `init`: the answer may contain the consistency model, which
         // decides how clients use servers.
         await_startup(experiment, self.time)?;
+        if self.timeout.is_some() && servers.iter().any(|server| experiment.cluster.runs_foreign_program(*server)) {
+            let message =
+                "`timeout` reaches only servers that use the node protocol; remove it, and configure your program";
+            experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Undecided, message))?;
+        }
         for (client, &server) in clients.into_iter().zip(servers.iter().cycle()) {
             experiment.start(client)?;
             experiment.join(client, server)?;
@@ -118,7 +135,14 @@ impl Command for Cluster {
         Ok(())
     }
 
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let timeout = self.timeout.filter(|timeout| !(MIN_TIMEOUT..=MAX_TIMEOUT).contains(timeout))?;
+        let error = Diagnostic::new(format!("`timeout={timeout}` is out of range"), place);
+        Some(error.help(format!("choose a timeout from {MIN_TIMEOUT} to {MAX_TIMEOUT}")))
+    }
+
     fn prepare(&self, settings: &mut Settings) {
+        settings.timeout = self.timeout;
         settings.members.extend((1..=self.servers).map(NodeName::server));
         settings.clients.extend((1..=self.clients.unwrap_or(0)).map(NodeName::client));
     }

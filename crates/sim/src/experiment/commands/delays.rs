@@ -11,13 +11,26 @@ use crate::experiment::commands::messages::set_fault;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
-    /// `delay [next [N]] [TYPE] A [->] B DELAY [jitter JITTER [dist DISTRIBUTION] [order ORDER]]`
+    /// `delay [next [N]] [TYPE] A [->] B DELAY [jitter JITTER [dist DISTRIBUTION] [order ORDER]] [lookahead=off]`
     pub struct SetDelay {
         messages: MessageSelector,
         delay: Duration,
         jitter: Option<Duration> => behind("jitter"),
         distribution: Option<DistributionChoice> => behind_with("dist", "jitter"),
         order: Option<DeliveryOrderChoice> => behind_with("order", "jitter"),
+        lookahead: Option<NoLookahead> => key_and_name("lookahead", "LOOKAHEAD"),
+    }
+}
+
+/// The option `lookahead=off`: a delay counts for timeouts only from its own line on.
+#[derive(Clone, Copy, Debug)]
+pub struct NoLookahead;
+
+impl Choices for NoLookahead {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("off", Self)]
     }
 }
 
@@ -48,6 +61,10 @@ impl Choices for DeliveryOrderChoice {
 }
 
 impl SetDelay {
+    fn note_delay(&self, settings: &mut Settings) {
+        settings.largest_link_delay = settings.largest_link_delay.max(self.link_delay().longest());
+    }
+
     fn link_delay(&self) -> Delay {
         Delay {
             base: self.delay,
@@ -71,7 +88,10 @@ impl Command for SetDelay {
                       exponential`, an exponentially distributed time is added to DELAY. The added time has mean \
                       JITTER and is at most 16 times JITTER. By default, messages on a link arrive in the order sent. \
                       With `order any`, a message with a shorter delay can overtake earlier messages. The command does \
-                      not affect messages that are already in flight.",
+                      not affect messages that are already in flight.\n\n\
+                      Timeouts allow for the delay from the start of the script, unless `cluster` has a `timeout`. The \
+                      prompt cannot look ahead, so it saves the line with `lookahead=off`: then only later commands, and \
+                      nodes that start later, allow for it.",
             example: "delay 0 1 50ms jitter 10ms dist normal",
             scripts: &[
                 "network/delay-slows-every-message-of-a-link",
@@ -84,11 +104,14 @@ impl Command for SetDelay {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        self.note_delay(&mut experiment.settings);
         set_fault(experiment, statement, &self.messages, UnchangedLink::Same, LinkFault::Delay(self.link_delay()))
     }
 
     fn prepare(&self, settings: &mut Settings) {
-        settings.largest_link_delay = settings.largest_link_delay.max(self.link_delay().longest());
+        if self.lookahead.is_none() && settings.timeout.is_none() {
+            self.note_delay(settings);
+        }
     }
 }
 

@@ -10,12 +10,18 @@ use splitbrain_script::{
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, ScriptedFault, Statement};
+use crate::experiment::commands::delays::NoLookahead;
 use crate::experiment::roles::{Eligible, resolve_targets};
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
-    /// `disk SERVERS FAULT [in "FILE"]`
-    pub struct Disk { servers: Servers, fault: DiskFaultChoice, file: Option<Text> => behind("in") }
+    /// `disk SERVERS FAULT [in "FILE"] [lookahead=off]`
+    pub struct Disk {
+        servers: Servers,
+        fault: DiskFaultChoice,
+        file: Option<Text> => behind("in"),
+        lookahead: Option<NoLookahead> => key_and_name("lookahead", "LOOKAHEAD"),
+    }
 }
 
 /// The words for a [`DiskAccess`].
@@ -71,7 +77,7 @@ impl Command for Disk {
                       what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
                       for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
                       files for `fail`, by a path in the data directory that may contain `*`. See \
-                      `master help manual disks`.",
+                      `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",
@@ -88,6 +94,7 @@ impl Command for Disk {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        self.note_delay(&mut experiment.settings);
         let fault = self.fault;
         let eligible: Eligible =
             if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
@@ -111,12 +118,15 @@ impl Command for Disk {
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks |= self.fault != DiskFault::Wipe;
         settings.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
-        if let DiskFault::Slow { by } = self.fault {
-            settings.largest_disk_delay = settings.largest_disk_delay.max(by);
+        if self.lookahead.is_none() && settings.timeout.is_none() {
+            self.note_delay(settings);
         }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.lookahead.is_some() && !matches!(self.fault, DiskFault::Slow { .. }) {
+            return Some(Diagnostic::new("`lookahead` applies only to the fault `slow`", place).help("remove it"));
+        }
         let file = self.file.as_ref()?;
         if !matches!(self.fault, DiskFault::Flip { .. } | DiskFault::Fail(_)) {
             let text = "`in` applies only to the faults `flip` and `fail`";
@@ -146,6 +156,12 @@ impl Command for Disk {
 }
 
 impl Disk {
+    fn note_delay(&self, settings: &mut Settings) {
+        if let DiskFault::Slow { by } = self.fault {
+            settings.largest_disk_delay = settings.largest_disk_delay.max(by);
+        }
+    }
+
     /// Returns why a server's disk cannot have this fault.
     fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
         match (self.fault, cluster.has_program_disk(server)) {

@@ -3,7 +3,7 @@
 //! A claim is checked only when all events of an instant have run, so that the next command finds the same state. With
 //! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
 
-use splitbrain_core::base::{NodeName, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Exhibit, Problem};
@@ -11,8 +11,8 @@ use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_script::{
-    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Text, WantedOutput,
-    arguments, without_punctuation,
+    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Target, Text,
+    WantedOutput, arguments, without_punctuation,
 };
 
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
@@ -29,11 +29,36 @@ use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{Eligible, resolve_roles, resolve_targets};
 use crate::experiment::state::{CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment};
 
+/// The forms of a condition, each with its meaning.
+pub const CONDITIONS: [(&str, &str); 14] = [
+    ("get C KEY == VALUE", "a get by client C returns VALUE, or an error such as ERR_KEY"),
+    ("store SERVERS KEY == VALUE", "each server's own store has VALUE; a missing key has ERR_KEY"),
+    ("stores equal [SERVERS]", "all live servers, or these, have the same store"),
+    ("chains equal [SERVERS]", "they have the same blockchain"),
+    ("chain SERVERS length == N", "each server has committed N blocks"),
+    ("chain A prefix-of B", "the blockchain of B begins with that of A"),
+    ("leader == S", "S is the leader; S may be a name from `let`"),
+    ("leader count == N", "N servers claim to be leader"),
+    ("alive SERVERS", "each server is alive"),
+    ("answered NAME", "the `async` operation NAME has a response, which may be an error"),
+    ("exec NODES \"COMMAND\" == TEXT", "the command's standard output is TEXT on each node"),
+    (
+        "output NODES == TEXT",
+        "each program has printed TEXT since the last line typed at it; see `master help manual consoles`",
+    ),
+    ("outputs equal [SERVERS]", "all running servers, or these, have printed the same since then"),
+    ("exit NODES", "the programs have exited"),
+];
+
+/// The shortest pause between two attempts. Without one, time might never reach the deadline.
+const MIN_INTERVAL: Span = Span::milliseconds(1);
+
 arguments! {
-    /// `expect [not] CONDITION [within TIME] ["MESSAGE"]`
+    /// `expect [not] CONDITION [within TIME [every INTERVAL]] ["MESSAGE"]`
     pub struct Expect {
         that: Expectation,
         time: Option<Duration> => behind("within"),
+        interval: Option<Duration> => behind_with("every", "within"),
         message: Option<Text> => at_end(),
     }
 }
@@ -44,26 +69,17 @@ impl Command for Expect {
             name: "expect",
             phase: Phase::TakesTime,
             summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
-            details: "The command prints nothing on success. CONDITION has one of the following forms. `get C KEY == \
-                      VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
-                      `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the leader. \
-                      `stores equal` or `chains equal`: all live servers have the same store or the same blockchain. \
-                      To compare only some servers, list them after `equal`. `chain A prefix-of B`: the blockchain of \
-                      server A is a prefix of the blockchain of server B. `alive S`: S is alive. `answered NAME`: the \
-                      `async` operation NAME has completed, either successfully or with an error. `exec NODES \
-                      \"COMMAND\" == TEXT`: on each of the nodes, the command's standard output equals TEXT. In place \
-                      of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `output NODES contains TEXT` (or `==`, \
-                      `matches`): the program of each node has printed TEXT since the last line that was typed at it; see \
-                      `master help manual consoles`. \
-                      `outputs equal`: all running servers, or the listed ones, have printed the same since then. \
-                      `exit NODES`: the programs have exited. `not` negates the condition; `not output` and `not exit` \
-                      must hold for the whole TIME. By \
-                      default, the condition must hold immediately. With `within TIME`, the condition must become true \
-                      before TIME has passed. During that time, a get that returns an unexpected value is retried \
-                      every 100 ms, and one last time just before the deadline. On failure, the actual value and your \
-                      optional MESSAGE are written to standard error and to the transcript (the run's event log). The \
-                      script then continues, and exits with code 1 at the end. With --fail-fast, the script stops at \
-                      the failure instead.",
+            details: "The command prints nothing on success. On failure, the actual value and your optional MESSAGE are \
+                      written to standard error and to the transcript (the run's event log). The script then continues, \
+                      unless --fail-fast is given.\n\n\
+                      By default, the condition must hold immediately. With `within TIME`, it must become true before \
+                      TIME has passed. A `get` or `exec` is then retried after each INTERVAL (100ms by default), and a \
+                      `get` one last time just before the deadline. Roles are resolved once, at the start.\n\n\
+                      `not` negates the condition, node by node if it says \"each\"; `not output` and `not exit` must hold for the \
+                      whole TIME. `!=` in place of `==` does the same, except that `leader != S` also requires a leader. \
+                      Numbers can also be compared with `<`, `<=`, `>` and `>=`. In place of `== TEXT`, you can write \
+                      `contains TEXT` or `matches REGEX`. CONDITION is one of:",
+            glossary: CONDITIONS.into(),
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
@@ -79,16 +95,33 @@ impl Command for Expect {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if let Some((interval, time)) = self.interval.zip(self.time) {
+            if !matches!(self.that.claim, Claim::Get { .. } | Claim::Exec { .. }) {
+                let error = Diagnostic::new("`every` applies only to `expect get` and `expect exec`", place);
+                return Some(
+                    error.label("this condition is watched all the time").help("remove `every` and its interval"),
+                );
+            }
+            if interval < MIN_INTERVAL || interval >= time {
+                let error = Diagnostic::new(format!("cannot retry every {interval} within {time}"), place);
+                return Some(error.help(format!("the interval must be at least {MIN_INTERVAL}, and less than {time}")));
+            }
+        }
         let Claim::Exec { command: (_, words), .. } = &self.that.claim else { return None };
         misspelt(words, place)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
         let needs = match self.that.claim {
-            Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => {
-                NodeNeeds::NODE_PROTOCOL
+            Claim::Get { .. }
+            | Claim::StoresEqual(_)
+            | Claim::ChainsEqual(_)
+            | Claim::Prefix(_)
+            | Claim::Store { .. }
+            | Claim::ChainLength(..) => NodeNeeds::NODE_PROTOCOL,
+            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) | Claim::Alive(_) | Claim::Answered(_) => {
+                NodeNeeds::NONE
             }
-            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => NodeNeeds::NONE,
             Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
         };
         CommandFacts {
@@ -174,15 +207,22 @@ impl Command for MustSucceed {
 
 /// Checks a claim now, or repeatedly until the time `within` is over. If it fails, the finding begins with `message`.
 fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) -> Result<(), RunError> {
-    let Expect { that: expectation, time: within, message } = command;
-    let Expectation { sense, claim } = expectation;
+    let Expect { that: expectation, time: within, interval, message } = command;
+    let Expectation { sense, claim, .. } = expectation;
+    if let Some(name) = empty_name(experiment, claim) {
+        let message = format!("`expect` checks nothing, because `{name}` names no server");
+        return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+    }
+    let interval = interval.unwrap_or(limits::EXPECTED_GET_AGAIN);
     let wanted = *sense == ClaimSense::Holds;
     let deadline = within.map(|within| experiment.cluster.now() + within);
     let result = match claim {
-        Claim::Get { client, key, value } => await_value(experiment, client.name, key, value, wanted, deadline)?,
+        Claim::Get { client, key, value } => {
+            await_value(experiment, client.name, key, value, wanted, deadline, interval)?
+        }
         Claim::Exec { nodes, command: (_, words), wanted: output } => {
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::is_alive)?;
-            await_outputs(experiment, &nodes, words, output, wanted, deadline)?
+            await_outputs(experiment, &nodes, words, output, wanted, deadline, interval)?
         }
         Claim::Output(nodes, output) => {
             // A dead server prints nothing more, but what it has printed still counts against it.
@@ -244,7 +284,21 @@ fn describe_success(command: &Statement, ExpectedFailure { shown, lines, .. }: E
     CommandFailure::DidNotFail(quoted(&command.canonical()), first_lines(shown, lines, "line"))
 }
 
-/// Returns the servers that a claim about several servers names. Returns `None` if it names none.
+/// Returns a name in the claim for which `let` has found no server. The servers are not to blame for that.
+fn empty_name<'c>(experiment: &Experiment, claim: &'c Claim) -> Option<&'c str> {
+    let targets = match claim {
+        Claim::Exec { nodes, .. } | Claim::Output(nodes, _) | Claim::OutputsEqual(nodes) | Claim::Exit(nodes) => nodes,
+        _ => claim.targets(),
+    };
+    targets.iter().find_map(|target| match target {
+        Target::Named(named) if experiment.server_names.get(&named.name).is_none_or(Vec::is_empty) => {
+            Some(&*named.name)
+        }
+        _ => None,
+    })
+}
+
+/// Returns the servers that a claim names. Returns `None` if it names none.
 fn servers_of_claim(
     experiment: &mut Experiment,
     statement: &Statement,
@@ -254,10 +308,14 @@ fn servers_of_claim(
     if targets.is_empty() {
         return Ok(None);
     }
-    let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+    // Among the live servers, `alive all` could never fail.
+    let is_eligible: Eligible = if matches!(claim, Claim::Alive(_)) { |_, _| true } else { SimulatedCluster::is_alive };
+    let roles = resolve_roles(experiment, statement, is_eligible)?;
     let mut servers: Vec<_> = targets.iter().flat_map(|target| roles.nodes_of(target)).collect();
-    servers.sort_unstable();
-    servers.dedup();
+    if !matches!(claim, Claim::Prefix(_)) {
+        servers.sort_unstable();
+        servers.dedup();
+    }
     Ok(Some(servers))
 }
 
@@ -288,8 +346,8 @@ fn await_claim(
         settle(experiment)?;
         let now = visible_state(experiment);
         // The claim is checked again only if its result may have changed. Answers to operations are not part of the
-        // visible state.
-        if now.is_none() || now != before || matches!(claim, Claim::Answered(_)) {
+        // visible state, nor need a block be that leaves the store as it is.
+        if now.is_none() || now != before || matches!(claim, Claim::Answered(_) | Claim::ChainLength(..)) {
             before = now;
             holds = claim_holds(experiment, claim, servers)?;
         }
@@ -306,11 +364,12 @@ fn await_outputs(
     output: &WantedOutput,
     wanted: bool,
     deadline: Option<Time>,
+    interval: Span,
 ) -> Result<CheckResult, RunError> {
     let mut last = CheckResult::unknown("no node on which to run the command");
     let mut undecided = None;
     for &node in nodes {
-        last = await_output(experiment, node, words, output, wanted, deadline)?;
+        last = await_output(experiment, node, words, output, wanted, deadline, interval)?;
         // A later node may still refute the claim.
         if last.gap.is_some() {
             undecided = Some(last.clone());
@@ -332,6 +391,7 @@ fn await_output(
     output: &WantedOutput,
     wanted: bool,
     deadline: Option<Time>,
+    interval: Span,
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
     loop {
@@ -353,12 +413,12 @@ fn await_output(
             CommandEnd::Exited(0) => check_command_output(&command, output),
             _ => CheckResult::unknown(output_in_words(&command)),
         };
-        let again = experiment.cluster.now() + limits::EXPECTED_GET_AGAIN;
+        let again = experiment.cluster.now() + interval;
         if result.holds == Some(wanted) || deadline.is_none_or(|deadline| again >= deadline) {
             return Ok(result);
         }
         wrong = Some(result);
-        wait(experiment, limits::EXPECTED_GET_AGAIN)?;
+        wait(experiment, interval)?;
         settle(experiment)?;
     }
 }
@@ -413,6 +473,7 @@ fn await_value(
     value: &str,
     wanted: bool,
     deadline: Option<Time>,
+    interval: Span,
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
     loop {
@@ -449,7 +510,7 @@ fn await_value(
         let now = experiment.cluster.now();
         // The next attempt may take as long as this one, so it must begin that much before `deadline`.
         let latest = asked + (deadline - now);
-        let again = latest.min(now + limits::EXPECTED_GET_AGAIN);
+        let again = latest.min(now + interval);
         if again <= now {
             return Ok(result);
         }

@@ -31,7 +31,7 @@ pub(super) fn change_links(
         warn_of_dead_server(experiment, console.name)?;
     }
     let cluster = &experiment.cluster;
-    let mut directed = links.directed(&cluster.linked_names(), |role| roles.of(role));
+    let mut directed = links.directed(&cluster.linked_names(), |target| roles.nodes_of(target));
     directed.retain(|(from, to)| cluster.have_link(*from, *to));
     if !directed.iter().any(|link| cluster.is_configurable(*link)) {
         return experiment.refuse(&RunWarning::NoSuchLink);

@@ -253,7 +253,7 @@ pub fn run_at(
 }
 
 /// Starts a command at a node. If the node cannot run commands, reports that and returns `None`.
-fn start_at(
+pub fn start_at(
     experiment: &mut Experiment,
     node: NodeName,
     order: CommandOrder<'_>,

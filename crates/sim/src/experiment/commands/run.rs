@@ -221,7 +221,8 @@ impl Command for RunProgram {
                       persistent data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy \
                       of PATTERN per server. In each copy, the words NAME, ADDRESS and ID are replaced with that \
                       server's name, address and number. For example, with two servers, `{servers:NAME:2380}` expands \
-                      to `s1:2380,s2:2380`. Two options make a run in virtual time the same on every host: with \
+                      to `s1:2380,s2:2380`. When a server restarts, its list gains only the new servers that run the \
+                      same COMMAND. Two options make a run in virtual time the same on every host: with \
                       `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
                       and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
                       default for `network=localhost`, each node works in its own copy of your working directory.\n\n\

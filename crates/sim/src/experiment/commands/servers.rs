@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::trace::Death;
-use splitbrain_core::wire::control::{Control, Part};
+use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
@@ -15,7 +15,7 @@ use crate::experiment::beginnings::await_readiness;
 use crate::experiment::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
-use crate::experiment::inspection::{Inspected, inspect};
+use crate::experiment::inspection::{Inspected, chain_length, inspect};
 use crate::experiment::printing::{print_each, print_lines};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
@@ -320,13 +320,7 @@ impl Command for PrintDepth {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let depth = inspect_or_refuse(experiment, server, "blockchain", |cluster, server| {
-                Ok(match cluster.summarize(server, Part::Chain)? {
-                    Some(summary) => Some(summary.entries),
-                    // Without a summary, the whole chain must be read.
-                    None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
-                })
-            })?;
+            let depth = inspect_or_refuse(experiment, server, "blockchain", chain_length)?;
             print_lines(experiment, margin, depth)
         })
     }

@@ -22,22 +22,27 @@ use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Programs, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, CommandLine, Diagnostic, NewSnapshot, Programs, SourceSpan, arguments,
+};
 
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::command::{Command, CommandFacts, Statement};
+use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::experiment::commands::dumps::dump_all;
 use crate::experiment::inspection::{
     Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries,
 };
+use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{CommandOutput, Experiment};
 
 arguments! {
-    /// `snapshot NAME [of=SERVERS] [parts=PARTS]`
+    /// `snapshot NAME [of=SERVERS] [parts=PARTS] [exec="COMMAND"]`
     pub struct Snapshot {
         name: NewSnapshot,
         servers: Option<Programs> => key_and_name("of", "SERVERS"),
         parts: Option<BTreeSet<SnapshotPart>> => key_and_name("parts", "PARTS"),
+        command: Option<CommandLine> => key_and_name("exec", "COMMAND"),
     }
 }
 
@@ -62,7 +67,10 @@ impl Command for Snapshot {
                       typed at it. PARTS defaults to `output` for programs on terminals, and otherwise to \
                       `chain,store`. By default, the snapshot is printed. With --snapshots \
                       DIR, the snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot \
-                      is written to that file. NAME must be unique within the script.",
+                      is written to that file. NAME must be unique within the script.\n\n\
+                      For programs with a `network`, `exec=\"COMMAND\"` captures the standard output of a command that \
+                      prints the state, in place of PARTS. It starts on all running servers at once, as with `exec`. \
+                      The run fails unless it exits with code 0 within 10s. It may print up to 1 MiB.",
             example: "snapshot healed of=0,1 parts=store",
             scripts: &["snapshots/servers-that-hold-the-same-are-said-once"],
             is_check: true,
@@ -76,24 +84,13 @@ impl Command for Snapshot {
             None => experiment.servers(),
         };
         servers.sort_unstable();
-        let has_terminal = servers.iter().any(|server| experiment.cluster.has_terminal(*server));
-        let usual: &[_] =
-            if has_terminal { &[SnapshotPart::Output] } else { &[SnapshotPart::Chain, SnapshotPart::Store] };
-        let mut parts = self.parts.clone().unwrap_or_else(|| usual.iter().copied().collect());
-        if parts.contains(&SnapshotPart::Hashes) {
-            parts.remove(&SnapshotPart::Chain);
-        }
-        let text = snapshot_of(experiment, &servers, parts.iter().copied())?;
-        let gap = if text.has_state {
-            None
-        } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
-            missing_output(experiment, &servers)?
+        let text = if let Some(command) = &self.command {
+            let mut text = SnapshotText::default();
+            text.add(SnapshotPart::Output, "line", dump_all(experiment, statement, &servers, command)?, Vec::clone);
+            text
         } else {
-            missing_state(&experiment.cluster, &servers, &text)
+            self.capture_parts(experiment, &servers)?
         };
-        if let Some(gap) = gap {
-            experiment.report_gap(gap)?;
-        }
         let text = text.into_text();
         if text.is_empty() {
             experiment.warn(&RunWarning::EmptySnapshot)?;
@@ -103,7 +100,45 @@ impl Command for Snapshot {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { may_lack_evidence: true, snapshot_name: Some(&self.name), ..CommandFacts::default() }
+        let facts =
+            CommandFacts { may_lack_evidence: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
+        if self.command.is_none() {
+            return facts;
+        }
+        CommandFacts { needs: NodeNeeds::NETWORK, needs_own_line: Some("exec="), takes_time: true, ..facts }
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let command = self.command.as_ref()?;
+        if self.parts.is_some() {
+            return Some(Diagnostic::new("`exec=` cannot be combined with `parts=`", place).help("take two snapshots"));
+        }
+        misspelt(command, place)
+    }
+}
+
+impl Snapshot {
+    /// Captures what the servers report or have printed, and reports a gap if that is nothing.
+    fn capture_parts(&self, experiment: &mut Experiment, servers: &[NodeName]) -> Result<SnapshotText, RunError> {
+        let has_terminal = servers.iter().any(|server| experiment.cluster.has_terminal(*server));
+        let usual: &[_] =
+            if has_terminal { &[SnapshotPart::Output] } else { &[SnapshotPart::Chain, SnapshotPart::Store] };
+        let mut parts = self.parts.clone().unwrap_or_else(|| usual.iter().copied().collect());
+        if parts.contains(&SnapshotPart::Hashes) {
+            parts.remove(&SnapshotPart::Chain);
+        }
+        let text = snapshot_of(experiment, servers, parts.iter().copied())?;
+        let gap = if text.has_state {
+            None
+        } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
+            missing_output(experiment, servers)?
+        } else {
+            missing_state(&experiment.cluster, servers, &text)
+        };
+        if let Some(gap) = gap {
+            experiment.report_gap(gap)?;
+        }
+        Ok(text)
     }
 }
 
@@ -117,7 +152,7 @@ fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &Snapsh
     let why = if servers.is_empty() {
         "it covers no server; take it later, or change `of=`"
     } else {
-        "no server reports these parts; use `parts=output`, or print the state with `exec` or `call`"
+        "no server reports these parts; use `exec=\"COMMAND\"` or `parts=output`, or print the state with `call`"
     };
     Some(Gap::new(GapKind::NoEvidence, Impact::Undecided, format!("the snapshot captures nothing, because {why}")))
 }

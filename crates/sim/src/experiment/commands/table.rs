@@ -6,8 +6,8 @@ use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic}
 
 use super::{
     clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
-    fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets, run, servers,
-    services, settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
+    fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets, run,
+    server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -38,6 +38,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<servers::PrintBlockchain>(Topic::State),
         entry::<servers::PrintDepth>(Topic::State),
         entry::<snapshots::Snapshot>(Topic::State),
+        entry::<server_names::Let>(Topic::State),
         entry::<expectations::Expect>(Topic::Checks),
         entry::<expectations::MustFail>(Topic::Checks),
         entry::<expectations::MustSucceed>(Topic::Checks),

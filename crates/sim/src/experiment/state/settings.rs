@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Span, limits};
-use splitbrain_core::wire::control::ProtocolOptions;
+use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
 use crate::cluster::{CrashAtCall, ServerProgram};
 
 /// The seed if neither the command line nor the script chooses one.
 pub const DEFAULT_SEED: u64 = 1;
+
+/// How many message delays a default timeout allows for.
+const DELAYS_IN_A_TIMEOUT: u64 = 6;
 
 /// The settings of a run. The command line takes precedence over the script.
 #[derive(Default)]
@@ -34,7 +37,9 @@ pub struct Settings {
     pub wants_evidence: bool,
     /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
     pub promises: BTreeMap<&'static str, bool>,
-    /// The largest delay of a link that any command sets: timeouts must allow for it from the beginning.
+    /// The option `timeout` of `cluster`.
+    pub timeout: Option<Span>,
+    /// The largest delay of a link that a command has set, or that timeouts must allow for from the beginning.
     pub largest_link_delay: Span,
     /// The longest time that a sync takes once a command has slowed the disk.
     pub largest_disk_delay: Span,
@@ -68,8 +73,17 @@ impl Settings {
     }
 
     /// Returns the largest known delay of a message. It includes the delay of a sync, because a server may have to sync
-    /// before it sends a message.
+    /// before it sends a message. Time limits are derived from it, so it is at least what `timeout` allows for.
     pub fn largest_delay(&self) -> Span {
-        self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay
+        let allowed = Span(self.timeout.unwrap_or_default().0 / DELAYS_IN_A_TIMEOUT);
+        allowed.max(self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay)
+    }
+
+    /// Returns the timeouts of a node that starts now.
+    pub fn timeouts(&self) -> Timeouts {
+        match self.timeout {
+            Some(timeout) => Timeouts { retry: timeout, election: timeout },
+            None => Timeouts::for_delay(self.largest_delay()),
+        }
     }
 }

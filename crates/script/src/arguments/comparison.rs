@@ -1,0 +1,51 @@
+//! Conditions on a number, such as `>= 3`.
+
+use std::cmp::Ordering::{self, Equal, Greater, Less};
+use std::fmt;
+
+use crate::arguments::reader::ArgumentReader;
+use crate::words::Word;
+
+/// Each operator, with the results of a comparison that it accepts.
+const OPERATORS: [(&str, &[Ordering]); 6] = [
+    ("==", &[Equal]),
+    ("!=", &[Less, Greater]),
+    ("<", &[Less]),
+    ("<=", &[Less, Equal]),
+    (">", &[Greater]),
+    (">=", &[Greater, Equal]),
+];
+
+/// An operator with the number on its right.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NumberCondition {
+    operator: &'static str,
+    accepted: &'static [Ordering],
+    number: u64,
+}
+
+impl NumberCondition {
+    /// Returns whether a number meets the condition.
+    #[must_use]
+    pub fn fits(self, found: u64) -> bool {
+        self.accepted.contains(&found.cmp(&self.number))
+    }
+}
+
+impl fmt::Display for NumberCondition {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {}", self.operator, self.number)
+    }
+}
+
+impl ArgumentReader<'_> {
+    /// Parses an operator and a number after the word `before`.
+    pub(super) fn number_condition(&mut self, before: &Word<'_>) -> Option<NumberCondition> {
+        let word = self.word_behind(before, "== N")?;
+        let Some((operator, accepted)) = OPERATORS.into_iter().find(|(operator, _)| *operator == word.text) else {
+            return if self.lacks_spaces(&word) { None } else { self.refuse_in_place_of("== N", &word) };
+        };
+        let number = self.word_behind(&word, "N")?;
+        self.number(&number).map(|(number, _)| NumberCondition { operator, accepted, number })
+    }
+}

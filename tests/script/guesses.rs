@@ -1,0 +1,55 @@
+//! Tests that the error for the syntax of another tool shows the line that was meant.
+
+use crate::support::binary::{Run, golden};
+
+fn assert_advice(start: &str, cases: &[(&str, &str)]) {
+    for (guess, advice) in cases {
+        let said = golden(&Run::start(&[], format!("{start}{guess}\n")).end());
+        assert!(said.contains(advice) && said.contains("\n1 error;"), "{guess}\n{said}");
+    }
+}
+
+#[test]
+fn in_lines() {
+    assert_advice("", &[("cluster servers 3 election=1s", "`cluster servers=3 timeout=1s`")]);
+    assert_advice(
+        "cluster servers=3 clients=1 protocol=raft\n",
+        &[
+            ("expect converged", "`verify converged`"),
+            ("delay all 50ms jitter=10ms", "`delay * * 50ms jitter 10ms`"),
+            ("drop s2 s3 30% # lossy", "`loss s2 s3 30%`"),
+            ("sleep 2", "`sleep 2s`"),
+            ("wait until leader == s1", "`expect leader == s1 within 10s`"),
+            ("wait until it works", "`expect leader count == 1 within 10s`"),
+            ("expect put c1 a 1 fails", "`! put c1 a 1`"),
+            ("put c1 a 1 &", "`async a = put c1 a 1`"),
+            ("wait", "`await NAME`"),
+            ("assert store s1 a = 1", "`expect store s1 a == 1`"),
+            ("partition {s1,s2} {s3} for 3s", "`partition s1 s2 | s3`, then `wait 3s`, then `heal`"),
+            ("put c1 a {'x': 1}", "`c1: put a {'x': 1}`"),
+            ("check linearizable", "`verify linearizable`"),
+            ("delete c1 a", "cannot be deleted"),
+            ("expect blockchain s1 length 3", "`expect chain s1 length == 3`"),
+            ("old = leader", "`let old = leader`"),
+        ],
+    );
+}
+
+#[test]
+fn in_yaml() {
+    assert_advice(
+        "cluster: {servers: 3, clients: 1}\n",
+        &[
+            ("description: a test", "`# description: ...`"),
+            ("servers: 3", "`cluster: {servers: 3, clients: 1}`"),
+            ("network: {delay: 5ms}", "`- delay: \"* * 50ms\"`"),
+            ("steps: [get: {client: c1, key: a, expect: 1}]", "`- expect: get c1 KEY == VALUE`"),
+            ("steps: [expect: {store: s1}]", "`- expect: store s1 KEY == VALUE`"),
+            ("steps: [isolate: {nodes: s1, duration: 3s}]", "`- wait: 3s`"),
+            ("steps: [let: {old: leader}]", "`- let: old = leader`"),
+            ("steps: [wait: 500]", "`- wait: 500ms`"),
+            ("steps: [parallel: [heal]]", "`- par:`"),
+            ("steps: [check: linearizable]", "`- verify: linearizable`"),
+        ],
+    );
+}
