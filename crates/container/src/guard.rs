@@ -98,6 +98,7 @@ pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<
     let start = || {
         let (mut command, null) = (program_command(words)?, open_null()?);
         config.mark.apply_to(&mut command);
+        #[expect(clippy::zombie_processes, reason = "`run_guarded` reaps it by its pid")]
         let program = command.process_group(0).spawn().unwrap_or_else(|error| {
             // The master knows this line by its beginning.
             eprintln!("{}", not_started(&words[0], &error));

@@ -16,8 +16,8 @@ pub const HELP_WIDTH: usize = 80;
 pub fn reference() -> String {
     commands_with_notes(
         "`master help commands NAME`",
-        "For YAML, see `master help yaml` and `master help commands NAME`. To convert an existing script, run `master \
-         fmt --to yaml SCRIPT`.",
+        "In YAML, a step is `- NAME: ARGUMENTS`, as in `- let: old = leader`; `!` is `fails`, and `param` is a top-level \
+         key. See `master help yaml`. To convert an existing script, run `master fmt --to yaml SCRIPT`.",
     )
 }
 

@@ -274,7 +274,9 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         return experiment.report_finding(&failure);
     }
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
-    let problem = Problem::from(format!("{failure}{state}")).identified_as(failure.frozen() + &state);
+    let has_elections = claim.is_about_leaders() && experiment.settings.leader_command.is_none();
+    let hint = if has_elections { experiment.settings.timeout_hint() } else { None }.unwrap_or_default();
+    let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
     experiment.report_problem(Problem { exhibit, ..problem })
 }
 

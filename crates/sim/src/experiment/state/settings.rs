@@ -79,6 +79,16 @@ impl Settings {
         allowed.max(self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay)
     }
 
+    /// Explains why a leader is replaced late, if delays have lengthened the timeouts.
+    pub fn timeout_hint(&self) -> Option<String> {
+        let (actual, usual) = (self.timeouts().election, Timeouts::for_delay(Span(0)).election);
+        (self.timeout.is_none() && actual > usual).then(|| {
+            format!(
+                "\n  the script's delays have raised the election timeout to {actual}; give `cluster` `timeout={usual}`"
+            )
+        })
+    }
+
     /// Returns the timeouts of a node that starts now.
     pub fn timeouts(&self) -> Timeouts {
         match self.timeout {
