@@ -35,3 +35,14 @@ fn an_included_file_runs_if_it_has_a_golden_file_or_is_in_a_cycle() {
     folder.write("scripts/d.txt", "include c.txt\n");
     assert!(folder.test(&[]).out.contains("includes itself"));
 }
+
+#[test]
+fn a_failing_test_still_runs_when_another_includes_it() {
+    let folder = Folder::with(&[
+        ("a.txt", "param v = 2\ncluster servers=2 clients=1\nput c1 x $v\nexpect get c1 x == 1\n"),
+        ("b.txt", "param v = 1\ninclude a.txt\ninclude checks.txt\n"),
+        ("checks.txt", "expect stores equal within 1s\n"),
+    ]);
+    let said = folder.test(&[]);
+    assert!(said.code == 1 && said.out.contains("2 scripts: 1 passed, 1 failed"), "{said:?}");
+}

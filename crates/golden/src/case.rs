@@ -9,7 +9,7 @@ use splitbrain_core::base::limits;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Source};
-use splitbrain_sim::experiment::{Statement, TABLE, listed_protocols, own_program};
+use splitbrain_sim::experiment::{Statement, TABLE, check, joined_nodes, listed_protocols, own_program};
 
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";
@@ -167,6 +167,16 @@ impl ScriptCases {
     /// Returns whether a transcript was accepted for one of the script's cases.
     pub(super) fn has_golden(&self) -> bool {
         self.goldens().iter().any(|golden| golden.join(TRANSCRIPT).is_file())
+    }
+
+    /// Returns whether the script is a test even if another one includes it. That one may be skipped or not selected, or
+    /// may run it with other settings.
+    pub(super) fn is_complete_test(&self) -> bool {
+        let is_complete = |case: &Case| {
+            let can_run = |all: Vec<Statement>| !joined_nodes(&all).is_empty() && check(&all, case.protocol).is_empty();
+            statements(case).is_some_and(can_run) && has_checks(case)
+        };
+        self.has_golden() || self.cases(None).iter().any(is_complete)
     }
 
     /// Returns the directories of the script's golden files. For a script with errors these are all directories that it

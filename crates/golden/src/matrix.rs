@@ -7,7 +7,7 @@ use splitbrain_script::Assignment;
 
 use crate::case::{Case, ScriptCases};
 
-/// Removes the cases of files that `scripts` include, and those that lack one of the `wanted` values.
+/// Removes the cases of the incomplete files that `scripts` include, and those that lack one of the `wanted` values.
 pub(super) fn narrow<'s>(
     cases: &mut Vec<Case>,
     scripts: impl Iterator<Item = &'s ScriptCases>,
@@ -22,7 +22,7 @@ pub(super) fn narrow<'s>(
     // Files that only include each other must run, or nobody would see their error.
     let roots = scripts.iter().filter(|script| !is_in(&included, script));
     let fragments = roots.flat_map(|script| script.included.clone()).collect();
-    for script in scripts.iter().filter(|script| is_in(&fragments, script) && !script.has_golden()) {
+    for script in scripts.iter().filter(|script| is_in(&fragments, script) && !script.is_complete_test()) {
         cases.retain(|case| case.script != script.base.script);
         if cases.is_empty() {
             let path = script.base.script.display();
