@@ -8,12 +8,16 @@ use crate::difference::{AlignmentStep, DiffSide, TextDiff, align, lines, push};
 
 /// Folding fewer lines would hide them without making the diff shorter.
 const MIN_FOLDED_LINES: usize = 2;
+/// A command whose duration has changed by this much is news, such as a retry or a slower election.
+const MIN_SHOWN_JUMP_US: u128 = 100_000;
 
 /// Returns the rows of a diff in which moved lines count as equal, followed by a remark on how far they moved. Returns
 /// `None` if there is nothing to fold.
 pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, String)>> {
     let (golden, found) = (lines(golden), lines(found));
     let (mut both, mut shifts_us, mut shows_change) = (Vec::new(), Vec::new(), false);
+    // The shift of the last line with a time, unless a changed line has followed it, which may explain any jump.
+    let mut last_shift_us = None;
     for step in align(&without_times(&golden), &without_times(&found)) {
         match step {
             AlignmentStep::Golden(at) => push(&mut both, DiffSide::Golden, golden[at]),
@@ -21,17 +25,21 @@ pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, St
             AlignmentStep::Both { golden: old, found: new } => {
                 let (old, new) = (golden[old], found[new]);
                 // A move that no change above it explains is itself the news, so it is not folded.
-                let shift = if shows_change { shift_us(old, new) } else { None };
-                if old == new || shift.is_some() {
-                    shifts_us.extend(shift);
+                let shift = shift_us(old, new);
+                let jumps = shift.zip(last_shift_us).is_some_and(|(now, last)| now.abs_diff(last) >= MIN_SHOWN_JUMP_US);
+                last_shift_us = shift.or(last_shift_us);
+                if old == new || (shows_change && !jumps && shift.is_some()) {
+                    shifts_us.extend(shift.filter(|shift| *shift != 0));
                     push(&mut both, DiffSide::Both, new);
-                    continue;
+                } else {
+                    push(&mut both, DiffSide::Golden, old);
+                    push(&mut both, DiffSide::Found, new);
+                    shows_change = true;
                 }
-                push(&mut both, DiffSide::Golden, old);
-                push(&mut both, DiffSide::Found, new);
+                continue;
             }
         }
-        shows_change = true;
+        (shows_change, last_shift_us) = (true, None);
     }
     if shifts_us.len() < MIN_FOLDED_LINES {
         return None;
@@ -47,10 +55,9 @@ fn without_times<'a>(lines: &[&'a str]) -> Vec<&'a str> {
     lines.iter().map(|&line| split_time(line).map_or(line, |(_, rest)| rest)).collect()
 }
 
-/// Returns by how much a line is later than another, if they have different times.
+/// Returns by how much a line is later than another, if both have times.
 fn shift_us(old: &str, new: &str) -> Option<i128> {
-    let shift = i128::from(split_time(new)?.0) - i128::from(split_time(old)?.0);
-    (shift != 0).then_some(shift)
+    Some(i128::from(split_time(new)?.0) - i128::from(split_time(old)?.0))
 }
 
 /// Splits `1.250000 heal` into its time in microseconds and the rest.
@@ -77,10 +84,16 @@ mod tests {
     #[test]
     fn the_first_move_is_shown_if_nothing_explains_it() {
         assert_eq!(
-            folded("1.500000 a\n1.999999 b\n10.000000 c\n").unwrap(),
-            "-1.000000 a\n+1.500000 a\n 1.999999 b\n 10.000000 c\n\
-             \\ 2 other lines only moved in time, by -0.000001 to +1.000000 s"
+            folded("1.050000 a\n1.999999 b\n9.010000 c\n").unwrap(),
+            "-1.000000 a\n+1.050000 a\n 1.999999 b\n 9.010000 c\n\
+             \\ 2 other lines only moved in time, by -0.000001 to +0.010000 s"
         );
+    }
+
+    #[test]
+    fn an_earlier_change_does_not_hide_a_command_that_became_slow() {
+        let rows = folded("1.000000 wait\n2.000000 a\n3.000000 b\n15.000000 c\n").unwrap();
+        assert!(rows.contains(" 2.000000 a\n 3.000000 b\n-9.000000 c\n+15.000000 c\n"), "{rows}");
     }
 
     #[test]
