@@ -440,6 +440,27 @@ fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
     assert_output!(refusals);
 }
 
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn included_files_count_for_resuming_and_a_matrix_is_refused() {
+    let desk = Desk::with_scripts("");
+    let setup = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+    desk.write("scripts/parts/setup.txt", setup);
+    desk.write("scripts/a.txt", "include parts/setup.txt\nexpect alive s1\n");
+    desk.assert_marks(&[], &[("right", "1 of 1", "")]);
+    desk.write("scripts/parts/setup.txt", &format!("{setup}kill s1\n"));
+    desk.assert_marks(&["--resume"], &[("right", "0 of 1", "")]);
+    desk.write("scripts/setup.txt", setup);
+    for (values, error) in [("1s | 2s", "several values for `time`"), ("1s", "move it to a subdirectory")] {
+        desk.write(
+            "scripts/a.txt",
+            &format!("param time = {values}\ninclude setup.txt\nexpect alive s1 within $time\n"),
+        );
+        let said = golden(&desk.grade(&["--resume", "right"]));
+        assert!(said.starts_with("exit code: 2") && said.contains(error), "{said}");
+    }
+}
+
 /// Returns a desk with one script for `examples/homework`. Three of its five servers are a majority.
 fn desk_with_sockets(lines: &str) -> Desk {
     let desk = Desk::with_scripts("");

@@ -65,7 +65,20 @@ pub fn read_scripts(
             other.display()
         ));
     }
-    paths.iter().map(|path| read_script(path, goldens, program)).collect()
+    let read = |path: &PathBuf| match read_script(path, goldens, program) {
+        Err(ToolError::Invalid(text)) if paths.iter().any(|other| includes(other, path)) => {
+            let help = "if it is only meant to be included, move it to a subdirectory";
+            Err(ToolError::Invalid(format!("{text}\nhelp: {} is also graded on its own; {help}", path.display())))
+        }
+        result => result,
+    };
+    paths.iter().map(read).collect()
+}
+
+fn includes(path: &Path, other: &Path) -> bool {
+    let source = fs::read(path).ok().and_then(|bytes| Source::from_bytes(path.display().to_string(), bytes).ok());
+    let (Some(source), Ok(other)) = (source, other.canonicalize()) else { return false };
+    script::included_files(&TABLE, &source).contains(&other)
 }
 
 fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, ToolError> {
@@ -76,7 +89,14 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
         return usage_error(format!("{shown}: the name `{name}` is already used in the results; rename the script"));
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
-    let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
+    let source = Source::from_bytes(&shown, bytes.clone())?;
+    let mut script = script::parse(&TABLE, &source)?;
+    if let Some(listed) = script::matrix(&TABLE, &source).iter().flatten().next() {
+        return usage_error(format!(
+            "{shown} lists several values for `{}`, but only the first would be graded; write one script for each value, and `include` the common lines",
+            listed.name
+        ));
+    }
     let points = points_of(&script, &String::from_utf8_lossy(&bytes))?;
     let text = match program {
         Some(program) => with_program(&mut script, program)?,
