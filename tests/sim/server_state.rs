@@ -29,6 +29,7 @@ fn expectations_fail_on_wrong_or_unknown_state() {
             ("kill old\nexpect store old a != 2", 1, "is dead"),
             ("kill old\nexpect chain old length != 2", 1, "is dead"),
             ("kill old\nexpect store leader a != 2", 1, "no such server"),
+            ("let other = follower\nkill old\nexpect store leader,other a == 1", 1, "no such server"),
             ("kill old\nexpect leader != old", 1, "no leader"),
             ("kill old\nexpect alive all", 1, "is dead"),
             ("kill old\nexpect not alive all", 1, "is alive"),
@@ -50,6 +51,8 @@ fn lines_without_a_meaning_are_refused() {
         RAFT,
         &[
             ("let leader = s1", 2, "reserved"),
+            ("kill s1,s2\nexpect store majority a == 1", 2, "at random"),
+            ("expect not alive minority", 2, "at random"),
             ("let s4 = s1", 2, "node ID"),
             ("kill olld", 2, "did you mean `old`?"),
             ("when s1 dies: let new = leader", 2, "a line of its own"),

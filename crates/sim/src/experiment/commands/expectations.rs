@@ -11,7 +11,7 @@ use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_script::{
-    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Target, Text,
+    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, Role, SourceSpan, Target, Text,
     WantedOutput, arguments, without_punctuation,
 };
 
@@ -106,6 +106,14 @@ impl Command for Expect {
                 let error = Diagnostic::new(format!("cannot retry every {interval} within {time}"), place);
                 return Some(error.help(format!("the interval must be at least {MIN_INTERVAL}, and less than {time}")));
             }
+        }
+        // `alive majority` reads as "some majority is alive", but would pass or fail by chance.
+        let is_drawn = |target: &&Target| matches!(target, Target::Role(Role::Majority | Role::Minority));
+        if is_about_each(&self.that.claim)
+            && let Some(role) = self.that.claim.targets().iter().find(is_drawn)
+        {
+            let error = Diagnostic::new(format!("`{role}` would choose new servers at random for this check"), place);
+            return Some(error.help(format!("list the servers, or name them before the fault: `let side = {role}`")));
         }
         let Claim::Exec { command: (_, words), .. } = &self.that.claim else { return None };
         misspelt(words, place)
@@ -300,6 +308,11 @@ fn empty_name<'c>(experiment: &Experiment, claim: &'c Claim) -> Option<&'c str> 
     })
 }
 
+/// Returns whether a claim must hold for each of its servers on its own.
+fn is_about_each(claim: &Claim) -> bool {
+    matches!(claim, Claim::Alive(_) | Claim::Store { .. } | Claim::ChainLength(..))
+}
+
 /// Returns the servers that a claim names. Returns `None` if it names none.
 fn servers_of_claim(
     experiment: &mut Experiment,
@@ -313,6 +326,10 @@ fn servers_of_claim(
     // Among the live servers, `alive all` could never fail.
     let is_eligible: Eligible = if matches!(claim, Claim::Alive(_)) { |_, _| true } else { SimulatedCluster::is_alive };
     let roles = resolve_roles(experiment, statement, is_eligible)?;
+    // Without a leader, `leader,s2` must not pass on s2 alone.
+    if is_about_each(claim) && targets.iter().any(|target| roles.nodes_of(target).is_empty()) {
+        return Ok(Some(Vec::new()));
+    }
     let mut servers: Vec<_> = targets.iter().flat_map(|target| roles.nodes_of(target)).collect();
     if !matches!(claim, Claim::Prefix(_)) {
         servers.sort_unstable();
