@@ -1,7 +1,8 @@
 //! Generates a JSON Schema for scripts in YAML from the command table.
 //!
 //! The schema checks the structure, the names of commands and their keys. Deliberately missing: the words within a
-//! string or list of arguments, which only the parser can check.
+//! string or list of arguments, which only the parser can check. In a script with `let`, a misspelled command with a
+//! string cannot be told from `- NAME: LINE`.
 
 use serde_json::{Map, Value, json};
 
@@ -18,17 +19,42 @@ use crate::yaml::steps::{AT, AT_KEYS, link_keys};
 const SCALAR: [&str; 3] = ["string", "number", "boolean"];
 const WORDS: [&str; 4] = ["string", "number", "boolean", "array"];
 const NAME_PATTERN: &str = "^[A-Za-z][A-Za-z0-9_]*$";
+/// The suffix of the definitions for scripts that name servers.
+const WITH_NAMES: &str = "-with-names";
 
 /// Returns the schema, in draft 7, which editors support best.
 #[must_use]
 pub fn schema<A>(table: &Table<A>) -> Value {
+    let [cluster, network, steps] = SECTIONS;
+    let [_, _, body] = REPEAT_KEYS;
+    let has = |key: &str, value: Value| json!({"type": "object", "required": [key], "properties": {key: value}});
+    let with_let = || reference("steps-with-let");
+    let naming = [has("let", json!({})), has(Phase::BLOCK, with_let()), has(REPEAT, has(body, with_let()))];
+    let mut definitions = json!({"steps-with-let": {"type": "array", "contains": {"anyOf": naming}}});
+    define_steps(table, "", &mut definitions);
+    define_steps(table, WITH_NAMES, &mut definitions);
+    let command = |name: &str| reference(&format!("command/properties/{name}"));
+    json!({
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "title": "splitbrain script",
+        "type": "object",
+        "properties": {PARAM: command(PARAM), cluster: command(cluster), network: step_list(""), steps: step_list(WITH_NAMES)},
+        "additionalProperties": false,
+        "if": {"not": has(steps, with_let())},
+        "then": {"properties": {steps: step_list("")}},
+        "definitions": definitions,
+    })
+}
+
+/// Adds the definitions `step` and `command`, with this suffix.
+fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
     let (mut commands, mut bare) = (Map::new(), Vec::new());
     for command in table.commands().chain(&*DIRECTIVES).filter(|command| command.phase != Phase::BlockEnd) {
         for name in command.names().map(name_in_yaml) {
             if command.phase != Phase::Block && command.parameters.iter().all(|parameter| parameter.is_optional) {
                 bare.push(name);
             }
-            let mut schema = arguments(command);
+            let mut schema = arguments(command, suffix);
             schema["description"] = format!("{}\n\n{}", command.summary, command.usage()).into();
             commands.insert(name.to_owned(), schema);
         }
@@ -36,33 +62,24 @@ pub fn schema<A>(table: &Table<A>) -> Value {
     let keys = AT_KEYS.iter().map(|key| ((*key).to_owned(), json!({"type": SCALAR}))).collect();
     commands.insert(AT.to_owned(), mapping(Value::Object(keys), &AT_KEYS));
     let node = format!("([snc]?[0-9]+|{})", Role::EVERY.map(Role::word).join("|"));
-    let (consoles, [cluster, network, steps]) = (format!("^{node}(,{node})*$|[$]"), SECTIONS);
-    let command = |name: &str| json!({"$ref": format!("#/definitions/command/properties/{name}")});
-    json!({
-        "$schema": "http://json-schema.org/draft-07/schema#",
-        "title": "splitbrain script",
+    let (consoles, command) = (format!("^{node}(,{node})*$|[$]"), format!("command{suffix}"));
+    let other_keys = if suffix == WITH_NAMES { json!({"type": SCALAR}) } else { json!(false) };
+    definitions[format!("step{suffix}")] = json!({"anyOf": [reference(&command), {"enum": bare}, containing("[$]")]});
+    definitions[command] = json!({
         "type": "object",
-        "properties": {PARAM: command(PARAM), cluster: command(cluster), network: step_list(), steps: step_list()},
-        "additionalProperties": false,
-        "definitions": {
-            "step": {"anyOf": [{"$ref": "#/definitions/command"}, {"enum": bare}, containing("[$]")]},
-            "command": {
-                "type": "object",
-                "minProperties": 1,
-                "maxProperties": 1,
-                "properties": commands,
-                "patternProperties": {consoles: {"type": SCALAR}},
-                "additionalProperties": false,
-            },
-        },
-    })
+        "minProperties": 1,
+        "maxProperties": 1,
+        "properties": commands,
+        "patternProperties": {consoles: {"type": SCALAR}},
+        "additionalProperties": other_keys,
+    });
 }
 
 /// Returns the schema of the value after a command's name.
-fn arguments(command: &CommandInfo) -> Value {
+fn arguments(command: &CommandInfo, suffix: &str) -> Value {
     let [times, counter, body] = REPEAT_KEYS;
     match command.name {
-        Phase::BLOCK => step_list(),
+        Phase::BLOCK => step_list(suffix),
         INCLUDE => json!({"type": SCALAR}),
         PARAM => json!({
             "type": "object",
@@ -71,14 +88,16 @@ fn arguments(command: &CommandInfo) -> Value {
         }),
         REPEAT => {
             let count = json!({"type": ["integer", "string"], "minimum": 1});
-            mapping(json!({times: count, counter: containing(NAME_PATTERN), body: step_list()}), &[times, body])
+            mapping(json!({times: count, counter: containing(NAME_PATTERN), body: step_list(suffix)}), &[times, body])
         }
         _ => {
             let links = link_keys(command).iter().map(|key| ((*key).to_owned(), json!({"type": WORDS})));
-            let own = command.parameters.iter().map(|parameter| (key_in_yaml(parameter), argument(parameter)));
+            let own = command.parameters.iter().map(|parameter| (key_in_yaml(parameter), argument(parameter, suffix)));
             let unnamed = match command.parameters.as_slice() {
                 [] => json!({"type": "array", "maxItems": 0}),
-                [only] if only.syntax == Syntax::Command => json!({"anyOf": [argument(only), {"type": "array"}]}),
+                [only] if only.syntax == Syntax::Command => {
+                    json!({"anyOf": [argument(only, suffix), {"type": "array"}]})
+                }
                 _ => json!({"type": WORDS}),
             };
             json!({"anyOf": [mapping(Value::Object(links.chain(own).collect()), &[]), unnamed]})
@@ -86,11 +105,11 @@ fn arguments(command: &CommandInfo) -> Value {
     }
 }
 
-fn argument(parameter: &Parameter) -> Value {
+fn argument(parameter: &Parameter, suffix: &str) -> Value {
     let choices: Vec<_> = parameter.choices.iter().filter_map(|choice| choice.split(' ').next()).collect();
     match parameter.syntax {
         // A nested command may be a whole line.
-        Syntax::Command => json!({"anyOf": [{"$ref": "#/definitions/step"}, containing(" ")]}),
+        Syntax::Command => json!({"anyOf": [reference(&format!("step{suffix}")), containing(" ")]}),
         Syntax::Text | Syntax::Datum => json!({"type": SCALAR}),
         // Editors offer examples as completions. An enumeration would refuse the spellings that help does not list.
         _ if !choices.is_empty() => json!({"type": WORDS, "examples": choices}),
@@ -104,8 +123,12 @@ fn mapping(properties: Value, required: &[&str]) -> Value {
     schema
 }
 
-fn step_list() -> Value {
-    json!({"type": "array", "items": {"$ref": "#/definitions/step"}})
+fn reference(definition: &str) -> Value {
+    json!({"$ref": format!("#/definitions/{definition}")})
+}
+
+fn step_list(suffix: &str) -> Value {
+    json!({"type": "array", "items": reference(&format!("step{suffix}"))})
 }
 
 fn containing(pattern: &str) -> Value {
