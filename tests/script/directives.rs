@@ -26,7 +26,7 @@ fn master(folder: &Folder, line: &str) -> Said {
 fn only_declared_names_are_replaced() {
     for (script, lines) in [
         ("put c1 $x ${x}{x}$$x\n", "put c1 $x ${x}{x}$$x\n"),
-        ("repeat 1\nput c1 $x ${x}\nend\n", "put c1 $x ${x}\n"),
+        ("repeat 1\nput c1 $$x $${x}\nend\n", "put c1 $x ${x}\n"),
         ("param x=1\nput c1 $x${x}0 $$x$${x}$HOME$$-$1{id} # $y\n", "put c1 110 $x${x}$HOME$$-$1{id} # $y\n"),
         ("repeat 2 as i\nrepeat $i as j\nget c1 $i$j\nend\nend\n", "get c1 11\nget c1 21\nget c1 22\n"),
         ("par\nrepeat 2 as i\nget c1 $i\nend\nend\n", "par\nget c1 1\nget c1 2\nend\n"),
@@ -51,6 +51,9 @@ fn errors_show_the_line_that_was_written_or_meant() {
         "repeat 2 as i\nsnapshot a{i}\nend",
         "repeat 2 as i\nwait ${i+1}s\nend",
         "repeat 2 as i\nheal\nend\nwait ${i}s",
+        "cluster servers=1 clients=1\nrepeat 2\nexpect get c1 x != $i\nend",
+        "cluster servers=1 clients=1\nrepeat 2 as I\nheal\nend\nexpect get c1 x != $I",
+        "cluster servers=1 clients=1\nexpect get c1 x != $V\nparam V = 1\nget c1 $V",
         "param time = 1s\nwait $tiem",
         "param n = 1 | 2",
         "param n = 1, 2",
@@ -98,6 +101,27 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
 }
 
 #[test]
+fn the_default_of_one_included_file_does_not_replace_that_of_another() {
+    let folder = Folder::with(&[
+        ("short", "param time = 1s\nwait $time\n"),
+        ("long", "param time = 9s\nwait $time\n"),
+        ("both", "include short\ninclude long\n"),
+        ("chosen", "param time = 2s\ninclude both\n"),
+        ("outer", "include chosen\n"),
+    ]);
+    assert!(master(&folder, "both").err.contains("`time` has another default at short:1"));
+    for line in ["chosen", "outer", "both --set time=2s"] {
+        assert_eq!(master(&folder, line).code, 0, "{line}");
+    }
+}
+
+#[test]
+fn formatting_keeps_a_shebang() {
+    let folder = Folder::with(&[("a", "#!/usr/bin/env master\nwait 1s\n")]);
+    assert_eq!(master(&folder, "fmt --check a").code, 0);
+}
+
+#[test]
 fn formatting_keeps_directives_and_comments() {
     let lines = "# first\nparam n = 2 | 3 # sizes\nparam v = \"a b\"\ncluster servers=$n clients=1\n\n\
         repeat $n as i # rounds\n  # inside\n  par\n  put c1 k${i} \"$v\" # why\n  get c1 x # last\n  end\n  \
@@ -135,5 +159,6 @@ fn the_schema_has_every_command_and_no_other() {
         assert!(step["properties"][name]["description"].is_string(), "{name}");
     }
     assert_eq!(step["additionalProperties"], false);
+    assert!(schema["definitions"]["command-with-names"]["additionalProperties"].is_object());
     assert!(step["properties"]["put"]["anyOf"][0]["properties"]["client"].is_object());
 }

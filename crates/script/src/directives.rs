@@ -33,9 +33,9 @@ pub static DIRECTIVES: LazyLock<[CommandInfo; 3]> = LazyLock::new(|| {
             parameters: with_usage(|_| "NAME = VALUE [| VALUE...]".to_owned()),
             summary: "Declare a parameter, used as `$NAME` or `${NAME}`. `--set NAME=VALUE` overrides it.",
             details: "Several values form a test matrix: `master test` runs every combination (at most 256), each \
-                with its own golden files. Other subcommands use the first value. Quote a value that contains \
+                with its own golden files. `grade` refuses them; other subcommands use the first. Quote values with \
                 spaces.\n\n\
-                Values are inserted as text, also inside quotes. Once a script has a parameter or counter, an unknown \
+                Values are inserted as text, also inside quotes. With `param`, `repeat` or `include`, an unknown \
                 `$name` is an error unless it is in capitals, like `$HOME`. Write `$$name` for a literal `$name`.",
             example: "param servers = 3 | 5",
             ..CommandInfo::default()
@@ -55,7 +55,7 @@ pub static DIRECTIVES: LazyLock<[CommandInfo; 3]> = LazyLock::new(|| {
             summary: "Insert the commands of another file, in either format.",
             details: "The path is relative to the including file, or to the working directory for standard input. \
                 The file sees all parameters and counters, and its own `param` lines only supply defaults. `master \
-                test` does not run an included file on its own, unless it has a golden file.",
+                test` leaves out an included file unless it has golden files, or nodes and checks.",
             example: "include common/setup.txt",
             ..CommandInfo::default()
         },

@@ -51,5 +51,6 @@ impl Remarks {
 /// Returns a comment with its mark: `# TEXT`.
 fn marked(comment: &str) -> String {
     let comment = comment.trim();
-    if comment.is_empty() { "#".to_owned() } else { format!("# {comment}") }
+    // A space would break a shebang line.
+    if comment.is_empty() || comment.starts_with("!/") { format!("#{comment}") } else { format!("# {comment}") }
 }

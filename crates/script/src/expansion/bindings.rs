@@ -17,8 +17,10 @@ use crate::source_line::{Replacements, part_of};
 pub(super) struct Bindings {
     pub values: BTreeMap<String, String>,
     pub used: BTreeSet<String>,
-    /// Whether the script declares any name. Otherwise `$` is an ordinary character.
-    pub is_active: bool,
+    /// The counters whose blocks have ended.
+    pub ended: BTreeSet<String>,
+    /// The first place of each name that was taken for an environment variable.
+    kept: BTreeMap<String, SourceSpan>,
     /// The bytes that were inserted into the current line.
     pub inserted_bytes: usize,
 }
@@ -32,7 +34,7 @@ impl Bindings {
             Box::new(Diagnostic::new(message, part_of(place, text, range)).help(help))
         };
         for (at, _) in text.match_indices(['$', '{']) {
-            if at < end || !self.is_active {
+            if at < end {
                 continue;
             }
             let mark = ["$${", "$$", "${", "$"].into_iter().find(|mark| text[at..].starts_with(mark)).unwrap_or("{");
@@ -60,12 +62,12 @@ impl Bindings {
                     found.push((at..end, value.clone()));
                     self.used.insert(name.to_owned());
                 }
-                (_, None) if self.is_environment_variable(name) => {}
+                (_, None) if self.is_environment_variable(name) => {
+                    self.kept.entry(name.to_owned()).or_insert(part_of(place, text, at..end));
+                }
                 (_, None) => {
-                    let help =
-                        format!("declare it first with `param`, or write `${}` to keep the text", &text[at..end]);
                     let near = nearest(name, self.values.keys().map(String::as_str)).map(|it| format!("${{{it}}}"));
-                    let error = error(at..end, "is not a parameter or counter here", help);
+                    let error = unknown_name(&text[at..end], name, part_of(place, text, at..end));
                     return Err(Box::new(error.did_you_mean(near.as_deref())));
                 }
             }
@@ -73,9 +75,21 @@ impl Bindings {
         Ok(found)
     }
 
+    /// Returns the error for a name that was taken for an environment variable, but is declared elsewhere.
+    pub fn use_out_of_scope(&self) -> Option<Diagnostic> {
+        let (name, place) =
+            self.kept.iter().find(|(name, _)| self.values.contains_key(*name) || self.ended.contains(*name))?;
+        Some(unknown_name(&format!("${name}"), name, *place))
+    }
+
     fn is_environment_variable(&self, name: &str) -> bool {
         // `$I` is probably a typo for the counter `i`.
         let is_typo = nearest(name, self.values.keys().map(String::as_str)).is_some();
         !name.contains(char::is_lowercase) && !is_typo
     }
+}
+
+fn unknown_name(written: &str, name: &str, place: SourceSpan) -> Diagnostic {
+    Diagnostic::new(format!("{} is not a parameter or counter here", in_backquotes(written)), place)
+        .help(format!("declare it first with `param` or `repeat N as {name}`, or write `${written}` to keep the text"))
 }

@@ -115,7 +115,6 @@ impl<A> Expander<A> {
     /// Expands a file, unless reading it has found `errors`.
     fn expand_file(&mut self, frame: &ExpansionFrame, mut errors: Vec<Diagnostic>) -> Expanded {
         if errors.is_empty() {
-            self.bindings.is_active |= frame.file.declares_names();
             return self.expand(frame, frame.file.all());
         }
         for error in &mut errors {
@@ -226,18 +225,38 @@ impl<A> Expander<A> {
         // A file that is included again computes its default again, which may depend on a counter.
         let (here, earlier) = (self.origins.written(place.line), self.declarations.get(name));
         if self.bindings.values.contains_key(name) && !(is_included && earlier == Some(&here)) {
-            let is_overridden = is_included && earlier.is_none_or(|(file, _)| *file != here.0);
+            if is_included && earlier.is_none_or(|(file, _)| *file != here.0) {
+                return self.check_override(name, &values[0], place);
+            }
             let help = "declare it once, before any `include` that gives it a default";
-            return if is_overridden { Ok(()) } else { refuse(format!("`{name}` is already declared"), place, help) };
+            return refuse(format!("`{name}` is already declared"), place, help);
         }
         if values.len() > 1 {
             self.extend_matrix(name, values, place)?;
         }
         self.declarations.insert(name.to_owned(), here);
-        let default = self.substitute(&values[0], place)?;
-        let assigned = self.main.source.assignments.iter().find(|assignment| assignment.name == name);
-        self.bindings.values.insert(name.to_owned(), assigned.map_or(default, |assigned| assigned.value.clone()));
+        let value = self.value_of(name, &values[0], place)?;
+        self.bindings.values.insert(name.to_owned(), value);
         Ok(())
+    }
+
+    /// Returns the value from `--set`, or else the default.
+    fn value_of(&mut self, name: &str, default: &str, place: SourceSpan) -> Expanded<String> {
+        let default = self.substitute(default, place)?;
+        let assigned = self.main.source.assignments.iter().find(|assignment| assignment.name == name);
+        Ok(assigned.map_or(default, |assigned| assigned.value.clone()))
+    }
+
+    /// Lets only an including file override a default. Any other file may have the same name by accident.
+    fn check_override(&mut self, name: &str, default: &str, place: SourceSpan) -> Expanded {
+        let Some((file, line)) = self.declarations.get(name).cloned() else { return Ok(()) };
+        let is_including =
+            file == self.main.source.name || fs::canonicalize(&file).is_ok_and(|path| self.open_files.contains(&path));
+        if is_including || self.value_of(name, default, place)? == self.bindings.values[name] {
+            return Ok(());
+        }
+        let help = "rename one of them, or choose the value with `param` before both are included";
+        refuse(format!("`{name}` has another default at {file}:{line}"), place, help)
     }
 
     fn extend_matrix(&mut self, name: &str, values: &[String], place: SourceSpan) -> Expanded {
@@ -284,6 +303,7 @@ impl<A> Expander<A> {
         if let Some(name) = counter {
             self.bindings.values.remove(name);
             self.bindings.used.remove(name);
+            self.bindings.ended.insert(name.to_owned());
         }
         Ok(())
     }
@@ -319,6 +339,9 @@ impl<A> Expander<A> {
 
     /// Refuses values that change nothing, since the run would not test what its user believes.
     fn check_parameters(&mut self, frame: &ExpansionFrame) -> Expanded {
+        if let Some(error) = self.bindings.use_out_of_scope() {
+            return Err(vec![error]);
+        }
         for item in &frame.file.lines {
             if let ItemKind::Param { name, .. } = &item.kind
                 && !self.bindings.used.contains(name)

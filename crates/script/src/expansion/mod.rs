@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use crate::assignment::Assignment;
 use crate::diagnostic::{Diagnostic, DiagnosticReport};
+use crate::directives::{INCLUDE, PARAM};
 use crate::reference::SourceSpan;
 use crate::remarks::Remarks;
 use crate::source::{FIRST_LINE, Source};
@@ -32,13 +33,21 @@ pub(super) use template::has_directives;
 /// one combination, which is empty.
 #[must_use]
 pub fn matrix<A>(table: &'static Table<A>, source: &Source) -> Vec<Vec<Assignment>> {
-    if has_directives(table, source) { Expander::run(table, source).matrix } else { vec![Vec::new()] }
+    if source.text.contains(PARAM) && has_directives(table, source) {
+        Expander::run(table, source).matrix
+    } else {
+        vec![Vec::new()]
+    }
 }
 
 /// Returns the canonical paths of the files that a script includes, directly or not, even if its commands have errors.
 #[must_use]
 pub fn included_files<A>(table: &'static Table<A>, source: &Source) -> BTreeSet<PathBuf> {
-    if has_directives(table, source) { Expander::run(table, source).included } else { BTreeSet::new() }
+    if source.text.contains(INCLUDE) && has_directives(table, source) {
+        Expander::run(table, source).included
+    } else {
+        BTreeSet::new()
+    }
 }
 
 /// Parses a script with directives. `check` finds further errors in its statements.

@@ -103,11 +103,6 @@ impl Template {
         self.source.notation == Notation::Yaml
     }
 
-    pub fn declares_names(&self) -> bool {
-        let declares = |kind: &_| matches!(kind, ItemKind::Param { .. } | ItemKind::Repeat { counter: Some(_), .. });
-        self.lines.iter().any(|item| declares(&item.kind))
-    }
-
     pub fn all(&self) -> Range<usize> {
         0..self.lines.len()
     }
