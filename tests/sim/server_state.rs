@@ -22,6 +22,8 @@ fn expectations_fail_on_wrong_or_unknown_state() {
         RAFT,
         &[
             ("expect store s1 a == 2", 1, "s1 has `1`"),
+            ("expect chain old prefix-of leader", 1, "both sides are s"),
+            ("delay old * 2s\nexpect leader != old within 5s", 1, "to 12s; give `cluster` `timeout=300ms`"),
             ("expect store s1 a != 1", 1, "`expect store s1 a != 1` failed"),
             ("expect store s1 b != ERR_KEY", 1, "s1 has `ERR_KEY`"),
             ("c1: put 7 8\nexpect store old 7 != 8", 1, "has `8`"),
@@ -89,7 +91,7 @@ fn a_command_shows_the_state_of_any_program() {
             ("snapshot a exec=\"false\"", 1, "`false`"),
             ("kill all\nsnapshot a exec=\"echo x\"", 5, "captures nothing"),
             ("expect exec all \"echo {name}\" != s2", 1, "on s2"),
-            (count, 1, "the output \"3\""),
+            (count, 1, "the output \"4\""),
         ],
     );
     assert_cases(SLEEPERS.trim_end(), &[(" timeout=1s", 5, "`timeout` reaches only")]);

@@ -22,12 +22,6 @@ The workflow needs the variable SPLITBRAIN_ARCHIVE: see `master help manual ci`.
 
 /// Writes the files that are missing in `directory`, or else in the working directory.
 pub fn init(directory: Option<&Path>) -> Result<Verdict, ToolError> {
-    // Somebody who means the script must not take exit code 0 for its verdict.
-    if directory.is_none() && Path::new("init").is_file() {
-        return Err(ToolError::usage(
-            "`init` is also a file here; run it with `master ./init`, or set up tests with `master init .`",
-        ));
-    }
     let root = directory.unwrap_or(Path::new(""));
     let script = root.join(splitbrain_golden::SCRIPTS).join(SCRIPT);
     let golden = root.join(splitbrain_golden::SNAPSHOTS).join(SCRIPT).with_extension("");

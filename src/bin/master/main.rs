@@ -55,8 +55,9 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
+    let first = words.next().unwrap_or_default();
     // `master node` is handled without clap, whose parser would delay the start of each node.
-    if words.next().is_some_and(|command| command == "node") {
+    if first == "node" {
         return node::be_a_node(words);
     }
     memory::exit_when_allocation_fails();
@@ -70,6 +71,13 @@ fn main() -> ExitCode {
         None => run::run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
+        // Earlier releases ran a script with this name, and exit code 0 must not be taken for its verdict.
+        Some(MasterCommand::Doctor | MasterCommand::Init { directory: None } | MasterCommand::Schema)
+            if Path::new(&first).is_file() =>
+        {
+            let name = first.display();
+            Err(ToolError::usage(format!("`{name}` is also a file here; run it with `master ./{name}`, or rename it")))
+        }
         Some(MasterCommand::Init { directory }) => init::init(directory.as_deref()),
         Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),

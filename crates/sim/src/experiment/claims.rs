@@ -93,6 +93,7 @@ pub fn check_claim(
         Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix(_) => match *servers {
+            [part, whole] if part == whole => Ok(CheckResult::unknown(format!("that both sides are {part}"))),
             [part, whole] => check_prefix(experiment, part, whole),
             _ => Ok(CheckResult::unknown(NO_SERVER)),
         },

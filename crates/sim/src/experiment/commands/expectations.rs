@@ -414,7 +414,8 @@ fn await_output(
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
     loop {
-        let left = deadline.map(|deadline| deadline.max(experiment.cluster.now()) - experiment.cluster.now());
+        let start = experiment.cluster.now();
+        let left = deadline.map(|deadline| deadline.max(start) - start);
         let limit = left.unwrap_or(limits::COMMAND);
         let order = CommandOrder { words, errors: ErrorStream::Apart, limit };
         let Some(mut command) = run_at(experiment, node, order)? else {
@@ -432,6 +433,10 @@ fn await_output(
             CommandEnd::Exited(0) => check_command_output(&command, output),
             _ => CheckResult::unknown(output_in_words(&command)),
         };
+        // A long interval must not skip the last attempt, shortly before the deadline.
+        let took = experiment.cluster.now() - start;
+        let spare = Span(limit.0.saturating_sub(2 * took.0 + limits::EXPECTED_GET_AGAIN.0));
+        let interval = interval.min(spare.max(limits::EXPECTED_GET_AGAIN));
         let again = experiment.cluster.now() + interval;
         if result.holds == Some(wanted) || deadline.is_none_or(|deadline| again >= deadline) {
             return Ok(result);

@@ -108,7 +108,7 @@ impl Command for BeginWorkload {
         CommandInfo {
             name: "workload",
             phase: Phase::TakesTime,
-            summary: "Run a workload against all servers, and check the results.",
+            summary: "Start a workload that runs during the next commands, and check its results.",
             details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
                       faults and other commands run concurrently with the requests. RATE is the number of requests per \
                       second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \

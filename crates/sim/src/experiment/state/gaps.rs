@@ -75,6 +75,9 @@ impl Experiment {
                 if let Some((err, script)) = &self.gaps.output {
                     err.line(gap.in_script(script))?;
                 }
+                if let Some(line) = gap.line {
+                    self.print_origin(line)?;
+                }
             }
         }
         Ok(())
