@@ -32,6 +32,7 @@ mod localhost;
 mod machine;
 #[cfg(target_arch = "x86_64")]
 mod missed_checks;
+mod named_services;
 mod names;
 mod node_commands;
 mod program_ends;

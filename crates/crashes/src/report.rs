@@ -69,6 +69,9 @@ pub struct PointGroup {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct GroupKey {
     server: NodeName,
+    /// The server as the text names it.
+    #[serde(skip)]
+    label: String,
     /// The operation and the file, with `*` for numbers. `None` for the point after the last call.
     before: Option<String>,
     kind: String,
@@ -150,7 +153,7 @@ impl PointResults {
         *if is_undecided { &mut self.undecided } else { &mut self.failed } += 1;
         let (seed, server, number) = (plan.seed, plan.rewrite.server, point.number);
         let before = point.call.as_ref().map(|call| without_numbers(&call.to_string()));
-        let key = GroupKey { server, before, kind, line, is_undecided };
+        let key = GroupKey { server, label: edited.services().label_of(server), before, kind, line, is_undecided };
         self.numbers.entry(key.clone()).or_default().entry(seed).or_default().insert(number);
         if self.first_points.get(&key).is_none_or(|first| (seed, number) < (first.seed, first.number)) {
             let (call, lost, script) = (point.call.clone(), lost.clone(), edited.to_string());
@@ -260,7 +263,7 @@ impl PointGroup {
     #[must_use]
     pub fn script(&self) -> String {
         let Self { key, first, .. } = self;
-        format!("# The crash of {} {} {}.\n{}", key.server, moment(first.call.as_ref()), first.outcome(), first.script)
+        format!("# The crash of {} {} {}.\n{}", key.label, moment(first.call.as_ref()), first.outcome(), first.script)
     }
 }
 
@@ -285,7 +288,7 @@ impl Display for PointGroup {
         let Self { key, count, calls, first, saved } = self;
         let verdict = if key.is_undecided { "undecided" } else { "failed" };
         let points = counted(*count, "crash point");
-        writeln!(formatter, "{verdict}: {points} of {} {}", key.server, moment(key.before.as_ref()))?;
+        writeln!(formatter, "{verdict}: {points} of {} {}", key.label, moment(key.before.as_ref()))?;
         for calls in calls.iter().take(LISTED_SEEDS) {
             writeln!(formatter, "  {calls}")?;
         }

@@ -143,10 +143,11 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
     let is_list = column < LEAST_COLUMN;
     let mut out = String::new();
     if !is_list {
-        let heads: String = nodes.iter().map(|node| padded(&node.to_string(), column)).collect();
+        let heads: String =
+            nodes.iter().map(|node| padded(&fitted(&diagram.services.label_of(*node), column - 1), column)).collect();
         out.push_str(&format!("{}{}\n", padded("", TIME), paint(Tone::Command, heads.trim_end())));
     }
-    let name_width = nodes.iter().map(|node| node.to_string().len() + 1).max().unwrap_or_default();
+    let name_width = nodes.iter().map(|node| diagram.services.label_of(*node).len() + 1).max().unwrap_or_default();
     let mut last = None;
     let mut lines = lines(diagram, view);
     if view.past.is_some() {
@@ -180,7 +181,7 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
             }
             Some(node) if is_list => {
                 let room = view.width.saturating_sub(TIME + name_width);
-                format!("{}{}", padded(&node.to_string(), name_width), paint(tone, &fitted(&text, room)))
+                format!("{}{}", padded(&diagram.services.label_of(node), name_width), paint(tone, &fitted(&text, room)))
             }
             Some(node) => {
                 let place = nodes.iter().position(|shown| *shown == node).expect("others are left out");

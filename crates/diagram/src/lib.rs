@@ -55,7 +55,7 @@ const RESTARTED: &str = "again";
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::{NamedServices, NodeName, Time};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::program_disk::DiskLoss;
 
@@ -64,6 +64,8 @@ use splitbrain_core::wire::program_disk::DiskLoss;
 pub struct Diagram {
     /// All nodes of the run: servers, then clients and services.
     pub nodes: Vec<NodeName>,
+    /// The services that the script has named.
+    pub services: NamedServices,
     /// The steps of all nodes, and the faults and other events that each node went through.
     pub steps: Vec<Step>,
     /// The disk calls of supervised programs.

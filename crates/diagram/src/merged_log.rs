@@ -42,11 +42,11 @@ pub(super) enum LogSource {
 /// Returns the merged log as text. `paint` colours a string.
 #[must_use]
 pub fn log_as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
-    let name_width = diagram.nodes.iter().map(|node| node.to_string().len()).fold(2, usize::max);
+    let name_width = diagram.nodes.iter().map(|node| diagram.services.label_of(*node).len()).fold(2, usize::max);
     let mut out = String::new();
     for line in merged_log(diagram).iter().filter(|line| line.is_in(diagram, view)) {
         let time = paint(Tone::Faint, &padded(&format!("{} ", line.moment.at), TIME));
-        let name = padded(&line.node.map_or("──".to_owned(), |node| node.to_string()), name_width);
+        let name = padded(&line.node.map_or("──".to_owned(), |node| diagram.services.label_of(node)), name_width);
         let mark = if matches!(line.source, LogSource::Log(_)) { "| " } else { "" };
         let text = paint(line.tone(diagram), &visible(&line.text));
         out += &format!("{time}{} {mark}{text}\n", paint(Tone::Command, &name));

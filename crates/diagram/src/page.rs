@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `end`, `missing` | the time of the last event, why the diagram is incomplete |
 //! | `term`, `bookkeeping` | the word for a term, the fields of messages that arrows do not show |
-//! | `nodes` | name, kind: `server`, `client`, `service` |
+//! | `nodes` | name, kind: `server`, `client`, `service`; for a member of a named service, its label |
 //! | `types` | the types of messages |
 //! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
 //! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes |
@@ -198,7 +198,11 @@ fn data(diagram: &Diagram, view: &View) -> String {
         } else {
             "client"
         };
-        (node, kind)
+        let mut row = vec![node.to_string(), kind.to_owned()];
+        if diagram.services.of(*node).is_some() {
+            row.push(diagram.services.label_of(*node));
+        }
+        row
     });
     data += &table("messages", &sent, |place| {
         let message = &diagram.messages[*place];

@@ -62,7 +62,7 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     for fault in &diagram.faults {
         canvas.fault(fault);
     }
-    canvas.nodes(height);
+    canvas.nodes(diagram, height);
     canvas.events();
     canvas.messages();
     let Canvas { shapes, texts, .. } = canvas;
@@ -122,10 +122,10 @@ impl Canvas<'_> {
         self.texts += &format!("<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{}</text>\n", escaped(text));
     }
 
-    fn nodes(&mut self, height: usize) {
+    fn nodes(&mut self, diagram: &Diagram, height: usize) {
         for &node in &self.layout.nodes {
             let (x, y) = (self.x(node), self.top - 6);
-            self.text("node", x, y - 4, &node.to_string());
+            self.text("node", x, y - 4, &diagram.services.label_of(node));
             self.shapes += &format!("<line x1=\"{x}\" y1=\"{y}\" x2=\"{x}\" y2=\"{height}\"/>\n");
         }
     }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
-use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::base::{NamedService, NodeName, Span, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
@@ -114,6 +114,9 @@ struct Line<'a> {
     output: Option<String>,
     workload: Option<WorkloadRequest>,
     server: Option<NodeName>,
+    /// Its form depends on the kind.
+    #[serde(borrow)]
+    servers: Option<&'a RawValue>,
     script_line: Option<usize>,
     #[serde(default)]
     problems: Vec<Problem>,
@@ -216,6 +219,7 @@ impl Reader {
             }
             ("injected", _) => self.add_reset(moment, line),
             ("command", _) => self.begin_command(moment, line),
+            ("service", _) => self.add_service(line)?,
             ("settled", _) => self.end_command(),
             ("printed" | "snapshot", _) => self.note(moment, NoteKind::Output, line),
             ("partitioned", _) => self.note(moment, NoteKind::Partition, line),
@@ -231,6 +235,15 @@ impl Reader {
             }
             ("end", _) => self.has_ended = true,
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn add_service(&mut self, line: &Line<'_>) -> serde_json::Result<()> {
+        let servers: Vec<NodeName> = serde_json::from_str(line.servers.map_or("[]", RawValue::get))?;
+        if let (Some(name), Some(first), Ok(count)) = (&line.name, servers.first(), u32::try_from(servers.len())) {
+            let numbers = first.number..first.number.saturating_add(count);
+            self.diagram.services.add(&NamedService { name: visible(name), numbers });
         }
         Ok(())
     }

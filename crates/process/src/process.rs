@@ -415,6 +415,9 @@ impl Processes {
             return Err(unusable_option(LOCALHOST, "either all programs with sockets in a run must have it, or none"));
         }
         self.hosts.is_localhost = is_localhost;
+        for service in program.services.all() {
+            self.hosts.services.add(service);
+        }
         self.hosts.is_dual |= program.network == Some(ProgramNetwork::Dual);
         for &server in names.iter().filter(|name| name.is_server()) {
             let aliases = program.names.iter().map(|alias| self.hosts.fill_in(alias, server, Path::new("")));

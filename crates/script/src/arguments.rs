@@ -17,6 +17,7 @@ mod comparison;
 mod conditions;
 mod expectation;
 mod links;
+mod named_services;
 mod names;
 mod nodes;
 mod numbers;
@@ -28,6 +29,7 @@ pub use conditions::{MessagePattern, SendingPoint, WhenCondition};
 pub use expectation::{Claim, ClaimSense, Expectation, WantedOutput};
 pub use kind::{Arguments, ParameterKind, ReadValue, parameter};
 pub use links::{AllMessages, BothWays, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
+pub use named_services::NewService;
 pub use names::{BegunOperation, NewOperation, NewServerName, NewSnapshot, ServersToName};
 pub(super) use nodes::spelled_out;
 pub use nodes::{

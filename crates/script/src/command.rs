@@ -102,7 +102,7 @@ pub enum Phase {
     /// The command `end`, which ends a block.
     BlockEnd,
     /// The command `cluster`, which starts nodes: allowed once, before the first node joins. Its arguments with the
-    /// name of a setting count as that setting, and are allowed only where settings are.
+    /// name of a setting count as that setting, and are allowed only where settings are. Named services may follow.
     ClusterSetup,
     /// A command that ends the script. Later lines are not parsed.
     End,

@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use splitbrain_core::base::identity::parse_number;
-use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NamedService, NamedServices, NodeKind, NodeName};
 
 use crate::consoles::{Consoles, LineReader};
 use crate::nearest::nearest;
-use crate::reference::{NamedServers, NodeReference, Numbering, Role, SourceSpan};
+use crate::reference::{NamedServers, NodeReference, Numbering, Role, ServiceStart, SourceSpan, Target};
 
 /// The most nodes that a help lists.
 const IDS_LISTED: usize = 10;
@@ -34,6 +34,8 @@ pub(super) struct KnownNames {
     pub(super) readers: BTreeMap<NodeName, LineReader>,
     /// The names for servers, each with its latest definition.
     pub(super) servers: BTreeMap<String, NamedServers>,
+    /// The named services. Their names, and those of their members, are also in `servers`.
+    pub(super) services: NamedServices,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }
@@ -58,8 +60,19 @@ pub(super) struct NewNames {
     pub(super) numbers: BTreeMap<NodeKind, Range<u32>>,
     /// The name that the line gives to servers.
     pub(super) servers: Option<NamedServers>,
+    /// The service that the line starts.
+    pub(super) service: Option<ServiceStart>,
     /// The names of operations and snapshots.
     pub(super) others: Vec<(NameUse, String)>,
+}
+
+impl NewNames {
+    /// Returns the nodes that the line joins for these numbers. Those of a service come after all earlier nodes.
+    pub(super) fn shifted(&self, kind: NodeKind, numbers: &Range<u32>) -> Range<u32> {
+        let Some(service) = &self.service else { return numbers.clone() };
+        let first = if kind.is_server() { service.first_server } else { service.first_client };
+        first..first.saturating_add(numbers.end - numbers.start)
+    }
 }
 
 /// Returns whether a text is a list of nodes and roles, separated by commas.
@@ -68,6 +81,38 @@ pub(super) fn names_nodes(text: &str) -> bool {
 }
 
 impl KnownNames {
+    /// Defines the names of a service and of its members.
+    pub(super) fn note_service(&mut self, service: &NamedService) {
+        let members = service.members().map(|(name, _)| (name, true));
+        for (name, is_single) in members.chain([(service.name.clone(), service.numbers.len() == 1)]) {
+            self.servers.insert(name.clone(), NamedServers { name, is_single });
+        }
+        self.services.add(service);
+    }
+
+    /// Parses a word that stands for one fixed node: `1`, `s1`, `db2`, or `db` if that service has one server.
+    pub(super) fn node_id(&self, word: &str) -> Option<NodeId> {
+        NodeId::of(word).or_else(|| match self.services.resolve(word)[..] {
+            [NodeName { kind, number }] => Some(NodeId { kind: Some(kind), number }),
+            _ => None,
+        })
+    }
+
+    /// Returns a node that the script has written as `word`.
+    pub(super) fn reference_as(&self, name: NodeName, word: &str) -> NodeReference {
+        NodeReference { alias: self.servers.contains_key(word).then(|| word.into()), ..self.nodes.reference(name) }
+    }
+
+    /// Returns whether two targets are certain to have a node in common.
+    pub(super) fn overlap(&self, one: &Target, other: &Target) -> bool {
+        let [ones, others] = [one, other].map(|target| match target {
+            Target::Node(node) => vec![node.name],
+            Target::Named(named) => self.services.resolve(&named.name),
+            Target::Role(_) => Vec::new(),
+        });
+        one == other || ones.iter().any(|node| others.contains(node))
+    }
+
     /// Returns whether a text is a list of nodes, roles and names for servers, separated by commas.
     pub(super) fn are_targets(&self, text: &str) -> bool {
         text.split(',').all(|word| names_nodes(word) || self.servers.contains_key(word))
@@ -88,7 +133,7 @@ impl KnownNames {
         let numbered = new
             .numbers
             .iter()
-            .flat_map(|(&kind, numbers)| numbers.clone().map(move |number| NodeName { kind, number }));
+            .flat_map(|(&kind, numbers)| new.shifted(kind, numbers).map(move |number| NodeName { kind, number }));
         for node in new.joined.iter().map(|(node, _)| node.name).chain(numbered) {
             let reader = self.consoles.of(node.kind);
             // A client that joins another server keeps its program.
@@ -246,7 +291,7 @@ impl JoinedNodes {
 
     /// Returns a node together with the numbering that determines its text.
     pub(super) fn reference(&self, name: NodeName) -> NodeReference {
-        NodeReference { name, numbering: self.numbering }
+        NodeReference { name, numbering: self.numbering, alias: None }
     }
 
     /// Returns the message about the unknown number of a node; `what` is the kind that was needed.

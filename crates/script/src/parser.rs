@@ -17,7 +17,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use splitbrain_core::base::input_text::{first_disguised, typed};
-use splitbrain_core::base::{NodeKind, NodeName, limits};
+use splitbrain_core::base::{NamedService, NodeKind, NodeName, limits};
 
 use crate::arguments::{ArgumentReader, ParsedLine};
 use crate::command::{CommandInfo, Phase};
@@ -356,7 +356,8 @@ impl<A> LineParser<A> {
         match outer {
             None => {
                 let first_node = self.known.nodes.first().map(|joined| joined.place);
-                self.order.note(PlacedCommand { command, line: *line, place }, first_node, &mut self.diagnostics);
+                let placed = PlacedCommand { command, line: *line, place };
+                self.order.note(placed, first_node, new_names.service.is_some(), &mut self.diagnostics);
             }
             Some(outer) => outer.check_joins_nobody_new(&new_names, &self.known, place, &mut self.diagnostics),
         }
@@ -453,7 +454,10 @@ impl<A> LineParser<A> {
                 // `servers=3`.
                 let may_join = (kind == NodeKind::Node) == command.parameters.iter().all(|one| one.key().is_none());
                 let assumed = if is_sound || !may_join { 0 } else { most };
-                let numbers = new.numbers.get(&kind).cloned().unwrap_or(first..first + assumed);
+                let numbers = new.shifted(kind, new.numbers.get(&kind).unwrap_or(&(first..first + assumed)));
+                if let (NodeKind::Server, Some(service)) = (kind, &new.service) {
+                    self.known.note_service(&NamedService { name: service.name.clone(), numbers: numbers.clone() });
+                }
                 for number in numbers {
                     self.known.nodes.join(NodeName { kind, number }, false, place);
                 }

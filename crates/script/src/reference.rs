@@ -5,6 +5,7 @@
 //! 0,1          these two
 //! leader       the server that leads when the command is executed
 //! majority     more than half of the servers, drawn at random
+//! db, db2      the servers of a named service, and the second of them
 //! old          the servers to which an earlier line gave this name
 //! ```
 //!
@@ -38,18 +39,23 @@ impl SourceSpan {
 pub(super) const ARROW: &str = "->";
 
 /// A node that a script names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeReference {
     /// The node.
     pub name: NodeName,
     /// The numbering at that place of the script, which determines the node's text.
     pub numbering: Numbering,
+    /// The name from a service by which the script calls the node here, such as `db2`.
+    pub alias: Option<Box<str>>,
 }
 
 /// Writes the canonical text of the node, which stands for no other: its number, or its name if the number may be two
 /// nodes.
 impl fmt::Display for NodeReference {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(alias) = &self.alias {
+            return formatter.write_str(alias);
+        }
         match self.numbering {
             Numbering::Common => write!(formatter, "{}", self.name.number),
             Numbering::PerKind => write!(formatter, "{}", self.name),
@@ -97,6 +103,17 @@ pub struct NamedServers {
     pub name: String,
     /// Whether it stands for at most one server in every run.
     pub is_single: bool,
+}
+
+/// The name of a new service, and the numbers at which the nodes of its line begin.
+#[derive(Clone, Debug)]
+pub struct ServiceStart {
+    /// The name.
+    pub name: String,
+    /// The number of its first server.
+    pub first_server: u32,
+    /// The number of the first client that joins with it.
+    pub first_client: u32,
 }
 
 /// A role of servers.

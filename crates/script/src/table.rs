@@ -282,7 +282,7 @@ impl<A> Statement<A> {
         if let Some([nodes, text]) = self.typed_line() {
             return line.extend([nodes, ": ", text]);
         }
-        let Some(console) = self.console.map(|console| console.to_string()) else {
+        let Some(console) = self.console.as_ref().map(ToString::to_string) else {
             line.push_str(self.typed_name);
             return self.write_arguments(line);
         };

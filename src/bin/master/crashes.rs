@@ -6,12 +6,12 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use splitbrain_container::Orphans;
-use splitbrain_core::base::{Shard, ToolError, Verdict};
+use splitbrain_core::base::{NamedServices, NodeName, Shard, ToolError, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepProgress};
 use splitbrain_explore::save_new;
 use splitbrain_host::workers;
 use splitbrain_process::WallLimit;
-use splitbrain_sim::experiment::{check, parse_checked};
+use splitbrain_sim::experiment::{check, named_services, parse_checked};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
@@ -26,6 +26,8 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole, &arguments.parameters.set)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
     let name = script.source_name.clone();
+    let services = named_services(&script.statements);
+    let node = arguments.node.as_ref().map(|text| server(text, &services)).transpose()?;
     let script = CrashScript::new(&script)?;
     let orphans = Orphans::adopt()?;
     let interruption = listen()?;
@@ -34,7 +36,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     let progress = CrashProgress { line: ProgressLine::begin(), first_point: OnceLock::new() };
     let report = CrashSweep {
         script: &script,
-        node: arguments.node,
+        node,
         seeds: arguments.seeds.clone(),
         calls: arguments.calls.clone().unwrap_or(1..=u64::MAX),
         is_torn: arguments.torn,
@@ -108,5 +110,16 @@ impl CrashProgress {
                 });
             }
         }
+    }
+}
+
+/// Parses the value of `--node`. As in scripts, `2` stands for `s2`.
+fn server(text: &str, services: &NamedServices) -> Result<NodeName, ToolError> {
+    if let [member] = services.resolve(text)[..] {
+        return Ok(member);
+    }
+    match text.parse::<NodeName>().or_else(|_| format!("s{text}").parse()) {
+        Ok(name) if name.is_server() => Ok(name),
+        _ => Err(ToolError::usage(format!("invalid value '{text}' for '--node': expected one server, such as s1"))),
     }
 }

@@ -133,7 +133,10 @@ impl Viewer<'_> {
         let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
         let errors = (is_paged && io::stderr().is_terminal()).then(Memory::default);
         // Which operation `--why` and `--around` mean is known only at the end of the run.
-        let is_watched = arguments.svg.is_some() && arguments.why.is_none() && arguments.around.is_none();
+        // The same holds for the servers of a named service.
+        let has_fixed_nodes = arguments.node.iter().all(|name| name.parse::<NodeName>().is_ok());
+        let is_watched =
+            arguments.svg.is_some() && has_fixed_nodes && arguments.why.is_none() && arguments.around.is_none();
         let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
         let (trace, verdict, gaps) = match saved_trace(run.source) {
             Some(_) if arguments.warnings.deny_warnings => {
@@ -345,7 +348,7 @@ fn write(file: &Path, text: &str) -> Result<(), ToolError> {
 fn chosen_part(arguments: &ShowArguments) -> View {
     View {
         width: width().unwrap_or(WIDTH),
-        nodes: arguments.node.iter().copied().collect(),
+        nodes: arguments.node.iter().filter_map(|name| name.parse().ok()).collect(),
         types: arguments.message_type.clone(),
         from: Time(0) + arguments.from.unwrap_or_default(),
         to: arguments.to.map_or(Time(u64::MAX), |to| Time(0) + to),
@@ -361,8 +364,13 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, ToolEr
         return Err(ToolError::usage(format!("--from is after the end of the run, which is at {end} s")));
     }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
-    if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
-        return Err(ToolError::usage(format!("--node: unknown node {node}; the nodes are {}", listed(&diagram.nodes))));
+    for name in &arguments.node {
+        let nodes = name.parse().map_or_else(|_| diagram.services.resolve(name), |node| vec![node]);
+        if !nodes.iter().any(is_known) {
+            let known: Vec<_> = diagram.nodes.iter().map(|node| diagram.services.label_of(*node)).collect();
+            return Err(ToolError::usage(format!("--node: unknown node {name}; the nodes are {}", listed(&known))));
+        }
+        view.nodes.extend(nodes);
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
     types.extend(diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()).then_some(DISK_CALL_TYPE));

@@ -15,17 +15,23 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 /// Replaces `{id+N}` and `{id-N}` by the sums, and what [`fill_in`] replaces. `${id-1}` belongs to a shell.
 #[must_use]
 pub fn fill_in_with_sums(word: &str, server: NodeName) -> String {
+    fill_in_as(word, server.number, server.to_string())
+}
+
+/// Does the same as [`fill_in_with_sums`] for a server with this number and name.
+#[must_use]
+pub fn fill_in_as(word: &str, id: u32, name: String) -> String {
     let sum_at = |(at, start): (usize, &str)| {
         let (offset, _) = word[at + start.len()..].split_once('}')?;
         if !offset.starts_with(['+', '-']) || word[..at].ends_with('$') {
             return None;
         }
-        let sum = i64::from(server.number) + i64::from(offset.parse::<i32>().ok()?);
+        let sum = i64::from(id) + i64::from(offset.parse::<i32>().ok()?);
         Some((format!("{start}{offset}}}"), sum.to_string()))
     };
     let sums: BTreeMap<_, _> = word.match_indices("{id").filter_map(sum_at).collect();
     let sums: Vec<_> = sums.iter().map(|(place, sum)| (place.as_str(), sum.clone())).collect();
-    fill_in(&fill_in_places(word, &sums), server)
+    fill_in_places(&fill_in_places(word, &sums), &[("{id}", id.to_string()), ("{name}", name)])
 }
 
 /// Replaces each placeholder by its value. A placeholder in doubled braces becomes one in single braces.

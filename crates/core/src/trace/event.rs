@@ -13,7 +13,7 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{Incarnation, NodeName, Span, Time};
+use crate::base::{Incarnation, NamedService, NodeName, Span, Time};
 use crate::fault::{ClockFault, DiskFault, Stall, ThreadPlan};
 use crate::store::Operation;
 use crate::trace::{
@@ -165,6 +165,8 @@ pub enum ScriptEvent<'a> {
         /// The servers, in ascending order.
         servers: &'a [NodeName],
     },
+    /// The servers of a named service are about to start.
+    ServiceNamed(&'a NamedService),
     /// The condition of a `when` is met, and its command is executed.
     ConditionMet {
         /// The condition and the command.
@@ -224,6 +226,9 @@ impl ScriptEvent<'_> {
             Self::RoleResolved { role, servers } => {
                 let visitor = visitor.kind(22, "cast").text("role", role).saved("servers", servers);
                 servers.iter().fold(visitor, |visitor, server| visitor.hashed(server))
+            }
+            Self::ServiceNamed(service) => {
+                visitor.kind(47, "service").text("name", &service.name).saved("servers", service.servers())
             }
             Self::ConditionMet { text } => visitor.kind(23, "followed").text("text", text),
             Self::Settled => visitor.kind(5, "settled"),

@@ -420,7 +420,7 @@ function makeFilters() {
   // The past of an answer is marked among all nodes: a lost message in it may be from any.
   const isLeftOut = (name) => run.view.why === null && run.view.nodes.length > 0 && !run.view.nodes.includes(name);
   run.nodes.forEach(([name], node) => { if (isLeftOut(name)) view.hiddenNodes.add(node); });
-  const nodes = run.nodes.map(([name, kind], node) => box(view.hiddenNodes, node, ` ${name} `, words(kind, "faint")));
+  const nodes = run.nodes.map(([, kind], node) => box(view.hiddenNodes, node, ` ${nameOf(node)} `, words(kind, "faint")));
   byId("nodes").append(...nodes);
 }
 

@@ -35,7 +35,7 @@ function fit(element) {
 function measure() {
   const [width, height] = fit(canvas);
   context.font = FONT;
-  const names = run.nodes.map(([name]) => context.measureText(name).width);
+  const names = run.nodes.map(([name, , label = name]) => context.measureText(label).width);
   const [length, across] = view.isDown ? [height, width] : [width, height];
   area.start = view.isDown ? 26 : Math.max(...names, 0) + 22;
   area.end = length - 10;
@@ -484,10 +484,10 @@ function drawTimes() {
 function drawNames() {
   context.fillStyle = colours.paper;
   context.fillRect(0, area.top, area.start - 4, area.bottom - area.top + 30);
-  run.nodes.forEach(([name], node) => {
+  run.nodes.forEach(([name, , label = name], node) => {
     const lane = area.lanes[node];
     if (Number.isNaN(lane) || lane < area.top || lane > area.bottom) return;
-    write(name, view.isDown ? [12, lane - 6] : [10, lane], colours.ink);
+    write(label, view.isDown ? [12, lane - 6] : [10, lane], colours.ink);
   });
 }
 

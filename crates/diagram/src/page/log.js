@@ -149,7 +149,7 @@ function makeLogPanel() {
   logView.hiddenNodes = new Set(view.hiddenNodes);
   const shownKinds = [...new Set(Object.values(LOG_KINDS))].filter((kind) => kinds.has(kind));
   byId("log-kinds").append(...shownKinds.map((kind) => logCheckbox(logView.hiddenKinds, kind, kind)));
-  byId("log-nodes").append(...run.nodes.map(([name], node) => logCheckbox(logView.hiddenNodes, node, name)));
+  byId("log-nodes").append(...run.nodes.map((_, node) => logCheckbox(logView.hiddenNodes, node, nameOf(node))));
   let timer;
   byId("log-filter").addEventListener("input", () => {
     clearTimeout(timer);

@@ -58,7 +58,7 @@ function inLines(json, room = 46) {
   return value("");
 }
 
-const nameOf = (node) => run.nodes[node][0];
+const nameOf = (node) => run.nodes[node][2] ?? run.nodes[node][0];
 
 const serverOf = (place) => (run.operations[place][SERVER] < 0 ? "" : `@${nameOf(run.operations[place][SERVER])}`);
 

@@ -14,10 +14,10 @@ use std::fmt::{self, Display, Formatter};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NamedServices, NodeName};
 use splitbrain_core::fault::StallCommand;
 use splitbrain_script::Phase;
-use splitbrain_sim::experiment::{Script, Statement, ThreadMode, clear_seed, seed_of, set_threads};
+use splitbrain_sim::experiment::{Script, Statement, ThreadMode, clear_seed, named_services, seed_of, set_threads};
 
 use crate::action::{Action, ServerAction, UserCommand, WorkloadSetup};
 use crate::plan::recovery::EpisodeRecovery;
@@ -116,6 +116,12 @@ impl Plan {
         plan
     }
 
+    /// Returns the services that the user's lines name.
+    #[must_use]
+    pub fn services(&self) -> NamedServices {
+        named_services(self.lines.iter().filter_map(PlanLine::statement))
+    }
+
     pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
         self.lines.iter().map(|line| &line.action)
     }
@@ -209,8 +215,17 @@ impl FromIterator<PlanLine> for Plan {
 
 impl Display for Plan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let services = self.services();
         for line in &self.lines {
-            writeln!(f, "{line}")?;
+            // The text of a fault seeds its random choices, so the names from services go into a comment.
+            if !services.all().is_empty()
+                && line.origin != Origin::User
+                && let Some(legend) = services.legend(&line.to_string())
+            {
+                writeln!(f, "{line} # {legend}")?;
+            } else {
+                writeln!(f, "{line}")?;
+            }
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_container::{AdapterCommands, GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
-use splitbrain_core::base::{NodeName, OutsideService, SystemError};
+use splitbrain_core::base::{NamedServices, NodeName, OutsideService, SystemError};
 use splitbrain_host::fixed_modes;
 use splitbrain_sim::cluster::{Servers, fill_in_with_network};
 
@@ -17,6 +17,8 @@ pub struct HostsFile {
     pub names: Vec<NodeName>,
     /// The names that the user has given servers, besides those of the nodes.
     pub aliases: BTreeMap<NodeName, Vec<String>>,
+    /// The named services, whose names are hostnames too.
+    pub services: NamedServices,
     /// The hosts outside of the run that some nodes may use.
     pub outside: Vec<String>,
     /// Whether the names of nodes stand for addresses of IPv6, too. Programs that do not reach a node then try both.
@@ -48,7 +50,12 @@ impl HostsFile {
         self.names.dedup();
         let nodes = self.names.iter().map(|node| {
             let address = self.address_of()(*node);
-            let of_user = self.aliases.get(node).into_iter().flatten().cloned();
+            let mut of_user = self.aliases.get(node).cloned().unwrap_or_default();
+            if let Some(service) = self.services.of(*node) {
+                let of_service = [self.services.name_of(*node), service.name.clone()];
+                of_user.retain(|name| !of_service.contains(name));
+                of_user.extend(of_service);
+            }
             let lines = std::iter::once(node.to_string()).chain(of_user).map(|name| {
                 let v6 = if self.is_dual { format!("{} {name}\n", ipv6_of(address)) } else { String::new() };
                 format!("{address} {name}\n{v6}")
@@ -93,7 +100,12 @@ impl HostsFile {
     pub fn fill_in_at_start(&self, word: &str, node: NodeName, data: &Path) -> String {
         let Some(peers) = self.peers.get(&node) else { return self.fill_in(word, node, data) };
         let names: Vec<_> = peers.servers.iter().copied().collect();
-        fill_in_with_network(word, node, Servers { names: &names, address_of: self.address_of() }, data)
+        fill_in_with_network(
+            word,
+            node,
+            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            data,
+        )
     }
 
     /// Returns the route from a node to a service outside, whose host was added before.
@@ -106,7 +118,12 @@ impl HostsFile {
     /// Replaces the placeholders in a word of a server, whose directory `{data}` is `data`.
     pub fn fill_in(&self, word: &str, server: NodeName, data: &Path) -> String {
         let names: Vec<_> = self.names.iter().copied().filter(|name| name.is_server()).collect();
-        fill_in_with_network(word, server, Servers { names: &names, address_of: self.address_of() }, data)
+        fill_in_with_network(
+            word,
+            server,
+            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            data,
+        )
     }
 
     /// Returns the command line of an adapter for each server. `data` is `{data}` of the node at which they run.

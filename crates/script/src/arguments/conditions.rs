@@ -44,7 +44,7 @@ impl MessagePattern {
     /// Returns the recipient, unless any recipient matches.
     #[must_use]
     pub fn recipient(&self) -> Option<NodeName> {
-        self.to.map(|reference| reference.name)
+        self.to.as_ref().map(|reference| reference.name)
     }
 }
 
@@ -60,7 +60,7 @@ impl fmt::Display for WhenCondition {
 
 impl fmt::Display for MessagePattern {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let to = self.to.map_or_else(|| EVERYBODY.to_owned(), |node| node.to_string());
+        let to = self.to.as_ref().map_or_else(|| EVERYBODY.to_owned(), |node| node.to_string());
         write!(formatter, "sends {} to {to}", self.kind)
     }
 }

@@ -315,7 +315,7 @@ impl<'r> ArgumentReader<'r> {
                 self.report_no_choice(shapes, next);
                 return None;
             } else if let Some(target) = self.target(None, next) {
-                if groups.iter().flatten().any(|other| *other == target) {
+                if groups.iter().flatten().any(|other| self.known.overlap(other, &target)) {
                     self.refuse::<()>(next, "is named twice in the partition", "a node can be in only one group");
                     is_whole = false;
                 }
@@ -356,7 +356,8 @@ mod tests {
     const C: fn(u32) -> NodeName = NodeName::client;
 
     fn end(names: &[NodeName]) -> LinkEnd {
-        let reference = |name: &NodeName| Target::Node(NodeReference { name: *name, numbering: Numbering::Common });
+        let reference =
+            |name: &NodeName| Target::Node(NodeReference { name: *name, numbering: Numbering::Common, alias: None });
         LinkEnd::Nodes(names.iter().map(reference).collect())
     }
 

@@ -37,6 +37,11 @@ const KEYWORDS: [&str; 4] = ["next", "equal", "within", "every"];
 /// The name that no snapshot may have, since the transcript has it among the golden files of a script.
 const TRANSCRIPT: &str = "transcript";
 
+/// Returns whether a word cannot become a name for servers.
+pub(super) fn is_reserved(word: &str) -> bool {
+    Role::of(word).is_some() || KEYWORDS.contains(&word)
+}
+
 impl ArgumentReader<'_> {
     fn new_operation(&mut self, word: &Word<'_>) -> ReadValue<String> {
         let name = self.name_before_equals("operation", word)?;
@@ -48,7 +53,10 @@ impl ArgumentReader<'_> {
         if !looks_like_a_name(name.text) {
             return self.refuse(&name, "looks like a node ID", "choose another name, such as `old`");
         }
-        if Role::of(name.text).is_some() || KEYWORDS.contains(&name.text) {
+        if !self.known.services.resolve(name.text).is_empty() {
+            return self.refuse(&name, "belongs to a service", "choose another name, such as `old`");
+        }
+        if is_reserved(name.text) {
             return self.refuse(&name, "is a reserved word", "choose another name, such as `old`");
         }
         self.parsed.new_names.servers = Some(NamedServers { name: name.text.to_owned(), is_single: true });

@@ -3,7 +3,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use splitbrain_core::base::identity::parse_number;
-use splitbrain_core::base::{NodeKind, NodeName, limits};
+use splitbrain_core::base::{NamedService, NodeKind, NodeName, limits};
 
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
@@ -17,9 +17,9 @@ use crate::words::Word;
 
 parameter_kinds! {
     /// A server that this command joins: a new one, or one that joined as a server before.
-    NewServer: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Server, word).map(one);
+    NewServer: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Server, word).as_ref().map(one);
     /// A client that this command joins: a new one, or one that joined as a client before.
-    NewClient: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Client, word).map(one);
+    NewClient: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Client, word).as_ref().map(one);
     /// The number of servers that this command joins. They are numbered from 1, and from here on servers and clients
     /// are numbered separately.
     NewServers: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Server, 1..=limits::CLUSTER_SERVERS, word);
@@ -39,13 +39,13 @@ parameter_kinds! {
     NewClients: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Client, 0..=limits::CLUSTER_CLIENTS, word);
 
     /// A server that joined on an earlier line.
-    Server: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Server), word).map(one);
+    Server: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Server), word).as_ref().map(one);
     /// A client that joined on an earlier line.
-    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).map(one);
+    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).as_ref().map(one);
     /// A server or client that joined on an earlier line.
-    Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).map(one);
+    Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).as_ref().map(one);
     /// One end of a connection. The two ends of a command must be different nodes, and not both built-in clients.
-    ConnectionEnd: NodeName, LinkEnd => |reader, _, word| reader.connection_end(word).map(one);
+    ConnectionEnd: NodeName, LinkEnd => |reader, _, word| reader.connection_end(word).as_ref().map(one);
 
     /// Servers separated by commas, by name or by role.
     Servers: Vec<Target>, Nodes => |reader, _, word| {
@@ -75,7 +75,7 @@ fn numbers_of_names(text: &str) -> Option<Range<u32>> {
     (1..=limits::CLUSTER_SERVERS).contains(&end.checked_sub(first)?).then_some(first..end)
 }
 
-fn one(node: NodeReference) -> (NodeName, String) {
+fn one(node: &NodeReference) -> (NodeName, String) {
     (node.name, node.to_string())
 }
 
@@ -103,8 +103,8 @@ impl<'r> ArgumentReader<'r> {
                     .also(first.place, format!("node {} joined as a {} here", id.number, first.name.kind))
             });
         }
-        let node = self.known.nodes.reference(name);
-        self.parsed.new_names.joined.push((node, misnamed.is_some()));
+        let node = self.known.reference_as(name, word.text);
+        self.parsed.new_names.joined.push((node.clone(), misnamed.is_some()));
         Some(node)
     }
 
@@ -141,7 +141,7 @@ impl<'r> ArgumentReader<'r> {
         }
         // A node that joined as both kinds may be used as either.
         let kind = if joined.doubtful { wanted.or(id.kind).unwrap_or(joined.name.kind) } else { joined.name.kind };
-        Some(self.known.nodes.reference(NodeName { kind, ..joined.name }))
+        Some(self.known.reference_as(NodeName { kind, ..joined.name }, word.text))
     }
 
     /// Returns the server that listens at a port, if this console accepts ports.
@@ -179,11 +179,14 @@ impl<'r> ArgumentReader<'r> {
             self.parsed.roles.push(role);
             return Some(Target::Role(role));
         }
+        if !looks_like_a_name(word.text) || self.known.node_id(word.text).is_some() {
+            return self.known_node(wanted, word).map(Target::Node);
+        }
         if let Some(named) = self.known.servers.get(word.text) {
             return Some(Target::Named(named.clone()));
         }
-        if !looks_like_a_name(word.text) {
-            return self.known_node(wanted, word).map(Target::Node);
+        if let Some(members) = self.members_like(word.text) {
+            return self.refuse(word, "is not a server of its service", members);
         }
         // `server1` and `server 1` are common attempts to name `s1`.
         let next = self.peek().map_or("", |next| next.text);
@@ -202,9 +205,25 @@ impl<'r> ArgumentReader<'r> {
         None
     }
 
+    /// Returns the names to choose from, if a word is the name of a service with or without a number.
+    fn members_like(&self, word: &str) -> Option<String> {
+        let NamedService { name, numbers } =
+            self.known.services.named(word.trim_end_matches(|c: char| c.is_ascii_digit()))?;
+        Some(match numbers.len() {
+            1 => format!("expected {name} or {name}1"),
+            count => format!("expected one of {name}1 to {name}{count}"),
+        })
+    }
+
     /// Parses the number or the name of a node.
     fn id(&mut self, word: &Word<'_>) -> Option<NodeId> {
-        match NodeId::of(word.text) {
+        let id = self.known.node_id(word.text);
+        if id.is_none()
+            && let Some(members) = self.members_like(word.text)
+        {
+            return self.refuse(word, "does not name a single server", members);
+        }
+        match id {
             Some(id) => Some(id),
             None if word.range.end < self.behind_name => {
                 self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1")

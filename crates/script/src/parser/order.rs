@@ -38,6 +38,7 @@ impl ScriptOrder {
         &mut self,
         placed: PlacedCommand<'_>,
         first_node: Option<SourceSpan>,
+        starts_service: bool,
         diagnostics: &mut Diagnostics,
     ) {
         let PlacedCommand { command, place, .. } = placed;
@@ -49,6 +50,7 @@ impl ScriptOrder {
             Phase::End => return self.has_ended = true,
             // A block in a block was reported above; the outer one stays open.
             Phase::Block => drop(self.block.get_or_insert((command.name, place))),
+            Phase::ClusterSetup if starts_service && self.founding.is_some() => {}
             Phase::ClusterSetup => self.note_cluster_setup(placed, first_node, diagnostics),
             Phase::Step | Phase::Operation | Phase::TakesTime => {}
         }
@@ -93,7 +95,10 @@ impl ScriptOrder {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` appears more than once"), place)
                     .label("repeated here")
-                    .help(format!("describe the cluster in one line; individual nodes can join later\n{}", hint()))
+                    .help(format!(
+                        "add nodes with `joinServer`, or another program with `cluster service=NAME`\n{}",
+                        hint()
+                    ))
                     .also(first, "the cluster is first defined here")
                     .too_late_at(line)
             });

@@ -55,8 +55,10 @@ impl<A> LineParser<A> {
         let (nodes, _) = name.text.split_once(':').filter(|(nodes, _)| self.known.are_targets(nodes))?;
         let nodes = Word::at(name.range.start, nodes);
         let text = line.text[nodes.range.end + 1..].trim_matches(SPACES);
-        let single = NodeId::of(nodes.text);
+        let single = self.known.node_id(nodes.text);
         let joined = single.and_then(|id| self.known.nodes.find(id, None)).map(|joined| joined.name);
+        let member = || self.known.services.resolve(nodes.text.split(',').next()?).first().copied();
+        let joined = joined.or_else(member);
         let kind = single.and_then(|id| id.kind).or(joined.map(|node| node.kind)).unwrap_or(NodeKind::Server);
         let own_reader = joined.filter(|node| node.kind == kind).and_then(|node| self.known.readers.get(&node));
         let is_for_program = match own_reader.copied().unwrap_or(self.known.consoles.of(kind)) {

@@ -6,7 +6,7 @@
 
 use std::rc::Rc;
 
-use splitbrain_core::base::{NodeKind, NodeName, OutsideService, ServerPort};
+use splitbrain_core::base::{NamedServices, NodeKind, NodeName, OutsideService, ServerPort};
 use splitbrain_core::fault::ThreadPlan;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
@@ -39,6 +39,8 @@ pub struct NodeSpec {
     pub access: Option<Access>,
     /// Additional hostnames of its servers.
     pub names: Vec<String>,
+    /// The named services of the run, to which placeholders refer.
+    pub services: NamedServices,
     /// What survives a power loss.
     pub disk: DiskModel,
     /// The options that the supervisor applies.

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{Incarnation, NodeName, Time, counted};
+use splitbrain_core::base::{Incarnation, NamedServices, NodeName, Time, counted};
 use splitbrain_core::fault::Stall;
 use splitbrain_core::store::Value;
 use splitbrain_core::trace::{
@@ -20,6 +20,8 @@ const MAX_RANDOM_STALLS: usize = 10;
 /// What happened since the last command.
 #[derive(Default)]
 pub struct Changes {
+    /// The names that notes use for servers.
+    services: NamedServices,
     /// What the network and faults did. Equal notes are counted: each has the position of its first occurrence, and its
     /// count.
     notes: BTreeMap<String, (usize, u64)>,
@@ -45,7 +47,7 @@ impl Changes {
             1 => note.clone(),
             _ => format!("{note} x{count}"),
         };
-        notes.into_iter().map(counted).chain(self.connection_notes()).collect()
+        notes.into_iter().map(counted).chain(self.connection_notes()).map(|note| self.services.rename(&note)).collect()
     }
 
     /// Returns what became of connections. Those to the same service that became the same share a note, because a program
@@ -98,7 +100,13 @@ pub struct ChangeCollector {
 impl ChangeCollector {
     /// Returns the changes since the last call.
     pub fn take(&mut self) -> Changes {
-        std::mem::take(&mut self.changes)
+        let next = Changes { services: self.changes.services.clone(), ..Changes::default() };
+        std::mem::replace(&mut self.changes, next)
+    }
+
+    /// Returns the services that have been named so far.
+    pub(super) fn services(&self) -> &NamedServices {
+        &self.changes.services
     }
 
     /// Notes the changes of an event, which happened at the virtual time `at`.
@@ -110,6 +118,7 @@ impl ChangeCollector {
                 let servers: Vec<_> = servers.iter().map(ToString::to_string).collect();
                 self.changes.note(format!("{role}: {}", servers.join(" ")));
             }
+            Event::Script(ScriptEvent::ServiceNamed(service)) => self.changes.services.add(service),
             Event::Script(ScriptEvent::ConditionMet { text }) => self.changes.note((*text).to_owned()),
             Event::Node(node, NodeEvent::Step { now, changes, .. }) => {
                 if *now != at && shifted != Some(*node) {

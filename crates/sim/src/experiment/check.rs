@@ -13,6 +13,7 @@ use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::commands::stalls::check_stalls;
 use crate::experiment::request_check::RequestCheck;
+use crate::experiment::service_check::{check_service, named_services};
 use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
@@ -36,6 +37,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     let mut diagnostics = Vec::new();
     let (mut is_networked, mut tells_leader) = (false, false);
     let mut requests = RequestCheck::default();
+    let (services, mut program) = (named_services(statements), None);
     let mut is_in_block = false;
     for statement in statements {
         diagnostics.extend(check_arguments(statement));
@@ -47,11 +49,13 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         }
         let spec = statement.action.node_spec();
         if let Some(spec) = &spec {
+            program = Some(spec.clone());
             is_networked = spec.network.is_some();
             if is_networked && let Some(chosen) = chosen {
                 diagnostics.push(refuse_protocol(statement, chosen));
             }
         }
+        diagnostics.extend(check_service(statement, program.as_ref(), &services));
         tells_leader |= statement.action.facts().tells_leader;
         if is_networked && !tells_leader {
             diagnostics.extend(check_leader_command(statement));

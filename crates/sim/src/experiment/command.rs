@@ -7,7 +7,7 @@ use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::{NamedService, NodeName, Span};
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
@@ -79,6 +79,8 @@ impl dyn Command {
 pub struct CommandFacts<'c> {
     /// The node that it starts, unless that node has joined before.
     pub joins: Option<NodeName>,
+    /// The named service that it starts.
+    pub service: Option<NamedService>,
     /// The duration of the workload that it begins, which continues alongside the commands that follow.
     pub workload_time: Option<Span>,
     /// Whether it waits for the end of the running workload, without beginning another.

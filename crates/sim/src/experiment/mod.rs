@@ -36,6 +36,7 @@ mod printing;
 mod reference;
 mod request_check;
 mod run;
+mod service_check;
 mod statistics;
 mod summary;
 mod transcript;
@@ -63,6 +64,7 @@ pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
     run_script_with_promises,
 };
+pub use service_check::named_services;
 pub use state::{EachServes, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};

@@ -1,6 +1,6 @@
 //! Observers that write plain standard output, and warnings on standard error.
 
-use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::base::{NamedServices, SystemError};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
 /// Where snapshots are shown.
@@ -16,13 +16,14 @@ pub enum SnapshotOutput {
 pub struct PlainOutput {
     sink: Sink,
     snapshots: SnapshotOutput,
+    services: NamedServices,
 }
 
 impl PlainOutput {
     /// Creates an observer that prints to `sink`.
     #[must_use]
     pub fn new(sink: Sink, snapshots: SnapshotOutput) -> Self {
-        Self { sink, snapshots }
+        Self { sink, snapshots, services: NamedServices::default() }
     }
 }
 
@@ -30,20 +31,26 @@ impl Observer for PlainOutput {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Printed { text }) => self.sink.line(text),
-            Event::Node(node, NodeEvent::Printed { text }) => self.sink.line(console_line(*node, text)),
+            Event::Node(node, NodeEvent::Printed { text }) => {
+                self.sink.line(console_line(&self.services.name_of(*node), text))
+            }
             Event::Script(ScriptEvent::Snapshot { text, .. }) => match self.snapshots {
                 SnapshotOutput::Printed => self.sink.bytes(text.as_bytes()),
                 SnapshotOutput::Separate => Ok(()),
             },
             // Flushed after each command, so that a program behind a pipe gets its output before the next command runs.
             Event::Script(ScriptEvent::Settled) | Event::Stopped { .. } | Event::End { .. } => self.sink.flush(),
+            Event::Script(ScriptEvent::ServiceNamed(service)) => {
+                self.services.add(service);
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
 }
 
 /// Returns a line that a program has printed on its terminal, after the name of its node.
-pub fn console_line(node: NodeName, text: &str) -> String {
+pub fn console_line(node: &str, text: &str) -> String {
     format!("{node}:{}{text}", if text.is_empty() { "" } else { " " })
 }
 
@@ -58,13 +65,14 @@ pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
 pub struct Warnings {
     sink: Sink,
     script: String,
+    services: NamedServices,
 }
 
 impl Warnings {
     /// Creates an observer that prints to `sink`. `script` is the name of the script.
     #[must_use]
     pub fn new(sink: Sink, script: &str) -> Self {
-        Self { sink, script: script.to_owned() }
+        Self { sink, script: script.to_owned(), services: NamedServices::default() }
     }
 }
 
@@ -72,13 +80,19 @@ impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Warning { line, warning, details: "", .. }) => {
+                let warning = self.services.with_legend(&warning.to_string());
                 self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
             }
             Event::Script(ScriptEvent::Warning { line, warning, details, .. }) => {
+                let warning = self.services.with_legend(&warning.to_string());
                 self.sink.line(format_args!("warning: {}:{line}: {warning}; {details}", self.script))
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
                 self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))
+            }
+            Event::Script(ScriptEvent::ServiceNamed(service)) => {
+                self.services.add(service);
+                Ok(())
             }
             _ => Ok(()),
         }

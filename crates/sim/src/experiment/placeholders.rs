@@ -5,6 +5,8 @@
 
 use splitbrain_script::{Diagnostic, SourceSpan, nearest};
 
+use crate::cluster::is_service_list;
+
 /// The placeholders in commands of servers with a network of their own.
 const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PATTERN}"];
 /// The words in `PATTERN` that are replaced by a property of each server.
@@ -42,6 +44,15 @@ fn misspelt_in(text: &str) -> Option<(String, &'static str)> {
         // `{servers}` needs a pattern that names servers, and the other placeholders take none.
         let is_right = name == near && meant.contains(':') == names_servers;
         (!is_right).then(|| (format!("{{{inside}}}"), meant))
+    })
+}
+
+/// Returns the names of services in the placeholders of a text: `db` for `{db:NAME}`.
+pub fn listed_services(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices('{').filter_map(|(at, _)| {
+        let (name, pattern) = text[at + 1..].split_once('}')?.0.split_once(':')?;
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        (is_name && name != "servers" && is_service_list(&text[..at], pattern)).then_some(name)
     })
 }
 

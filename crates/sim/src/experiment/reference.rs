@@ -216,7 +216,7 @@ fn describe(command: &CommandInfo, width: usize) -> String {
     text.extend(in_yaml.lines().map(|line| wrapped_line(line, width, "           ") + "\n"));
     text.push_str(match command.phase {
         Phase::Setting => "\nUse it at most once, before any command that starts a node.\n",
-        Phase::ClusterSetup => "\nUse it at most once, before any node joins.\n",
+        Phase::ClusterSetup => "\nUse it before any node joins. Each further cluster needs `service=NAME`.\n",
         Phase::Step | Phase::Operation | Phase::TakesTime | Phase::Block | Phase::BlockEnd | Phase::End => "",
     });
     for console in command.consoles {

@@ -28,6 +28,7 @@ use crate::experiment::final_gaps::report_final_gaps;
 use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
+use crate::experiment::service_check::check_service;
 use crate::experiment::state::{
     DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, ServiceGoal, Settings, UnansweredOperations,
     WorkloadRun, certificate_hint,
@@ -268,6 +269,8 @@ impl Runner {
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
         let error = check_arguments(statement).or_else(|| check_join(&self.experiment, statement));
+        let Settings { server_program, services, .. } = &self.experiment.settings;
+        let error = error.or_else(|| check_service(statement, server_program.spec(), services));
         error.or_else(|| match self.experiment.settings.server_program {
             ServerProgram::Protocol(_) => check_command(statement, &self.experiment.settings.protocols),
             // The roles and message types of a user's own program are unknown.
@@ -585,6 +588,7 @@ impl Runner {
             RunError::System(_) => None,
         };
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
+        let error = self.experiment.settings.services.with_legend(&error.to_string());
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());

@@ -11,6 +11,7 @@
 //!          ~ c2 steps by its own clock            any other step with a faulty clock
 //!          = s0 recovered 3 blocks                what a restarted server read from its disk
 //!          = s0 leads                             its new role; also `leads no longer`, `is a learner`
+//!          = s1 is db1, s2 is db2                 the servers of a named service
 //!          = s0 a:1                               the last value of each key that changed in its store
 //! 0.004000 end: 14 messages, 2 lost, 0 in flight
 //! ```
@@ -45,10 +46,16 @@ impl Transcript {
     fn write_script(&mut self, at: Time, event: &ScriptEvent<'_>) -> Result<(), SystemError> {
         match event {
             ScriptEvent::Command { text, .. } => self.sink.line(format_args!("{at} {text}")),
+            ScriptEvent::ServiceNamed(service) => {
+                let members: Vec<_> = service.members().map(|(name, server)| format!("{server} is {name}")).collect();
+                self.detail('=', members.join(", "))
+            }
             ScriptEvent::Settled => self.conclude(),
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => self.details('|', text),
-            ScriptEvent::Warning { warning, .. } => self.detail('!', warning.frozen()),
+            ScriptEvent::Warning { warning, .. } => {
+                self.detail('!', self.changes.services().with_legend(&warning.frozen()))
+            }
             ScriptEvent::Finding { text, .. } => self.details('!', text),
             // Another observer keeps the snapshot. Roles and conditions are among the changes that `conclude` writes.
             ScriptEvent::Snapshot { .. } | ScriptEvent::RoleResolved { .. } | ScriptEvent::ConditionMet { .. } => {
@@ -80,7 +87,7 @@ impl Transcript {
             self.detail('=', format_args!("{node} recovered {}", counted(blocks, "block")))?;
         }
         for (node, role) in roles {
-            self.detail('=', format_args!("{node} {role}"))?;
+            self.detail('=', format_args!("{} {role}", self.changes.services().name_of(node)))?;
         }
         // Each key has its own line, so that a diff of two golden files shows one key and not a long line.
         for ((node, key), value) in stores {
@@ -96,7 +103,7 @@ impl Observer for Transcript {
         match event {
             Event::Script(event) => self.write_script(at, event),
             Event::Node(node, NodeEvent::Printed { text }) => {
-                self.detail('>', format_args!("{at} {}", console_line(*node, text)))
+                self.detail('>', format_args!("{at} {}", console_line(&self.changes.services().name_of(*node), text)))
             }
             Event::Stopped { text, .. } => {
                 self.detail('!', format_args!("stopped: {text}"))?;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use clap::Args;
-use splitbrain_core::base::{NodeName, Shard, grouped, whole_number};
+use splitbrain_core::base::{Shard, grouped, whole_number};
 use splitbrain_crashes::MAX_SEEDS;
 
 use crate::arguments::explore::FOUND;
@@ -34,8 +34,8 @@ pub struct CrashesArguments {
     #[command(flatten)]
     pub parameters: ParameterOptions,
     /// Server whose crash points to test, if the script crashes several.
-    #[arg(long, value_name = "SERVER", value_parser = server)]
-    pub node: Option<NodeName>,
+    #[arg(long, value_name = "SERVER")]
+    pub node: Option<String>,
     /// Also let the seed choose which unsynced changes survive each crash, as `disk S torn` does. Three outcomes are
     /// always tested: all are lost, all are kept, and names are kept without data.
     #[arg(long)]
@@ -64,12 +64,6 @@ pub struct CrashesArguments {
     pub wall_limit: Option<u64>,
     #[command(flatten)]
     pub warnings: WarningOptions,
-}
-
-/// Parses a server's name. As in scripts, `2` stands for `s2`.
-fn server(text: &str) -> Result<NodeName, String> {
-    let name = text.parse::<NodeName>().or_else(|_| format!("s{text}").parse());
-    name.ok().filter(|name| name.is_server()).ok_or_else(|| "expected the name of a server, such as s1".to_owned())
 }
 
 fn seeds(text: &str) -> Result<RangeInclusive<u64>, String> {

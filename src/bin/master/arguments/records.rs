@@ -6,7 +6,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::consistency::{Guarantee, ModelName};
 use splitbrain_checker::workload::{ConsistencyModel, MODELS};
-use splitbrain_core::base::{NodeName, Span, limits, whole_number};
+use splitbrain_core::base::{Span, limits, whole_number};
 use splitbrain_explore::planted::BUGS;
 use splitbrain_protocols::Protocol;
 
@@ -98,9 +98,9 @@ pub struct ShowArguments {
     /// order of virtual time. Lines are not truncated.
     #[arg(long, conflicts_with_all = ["other", "html", "svg", "message_type", "why"])]
     pub logs: bool,
-    /// Show only these nodes (comma-separated).
+    /// Show only these nodes or named services (comma-separated).
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    pub node: Vec<NodeName>,
+    pub node: Vec<String>,
     /// Show only messages of these types (comma-separated). The type `io` shows each disk call.
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     pub message_type: Vec<String>,

@@ -1,6 +1,8 @@
-//! Recognizes the names from `let` where the form of a step depends on whether a word is a node.
+//! Recognizes the names from `let` and of services where the form of a step depends on whether a word is a node.
 //!
 //! Commands and their own words take precedence, so that a name never changes the meaning of another step.
+
+use splitbrain_core::base::limits;
 
 use crate::command::CommandInfo;
 use crate::names::names_nodes;
@@ -13,6 +15,14 @@ impl<A> StepWriter<'_, A> {
     pub(super) fn note_server_name(&mut self) {
         if let Some((name, _)) = self.line.text.strip_prefix("let ").and_then(|rest| rest.split_once('=')) {
             self.server_names.insert(name.trim().to_owned());
+        }
+        if let Some(options) = self.line.text.strip_prefix("cluster ") {
+            let value = |key: &str| options.split(' ').find_map(|option| option.strip_prefix(key));
+            let Some(name) = value("service=") else { return };
+            // The count may still be a parameter.
+            let count = value("servers=").and_then(|count| count.parse().ok()).unwrap_or(u32::MAX);
+            self.server_names.extend((1..=count.min(limits::CLUSTER_SERVERS)).map(|id| format!("{name}{id}")));
+            self.server_names.insert(name.to_owned());
         }
     }
 

@@ -29,7 +29,7 @@ pub use memory::MemoryHost;
 pub use networked::{
     CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
 };
-pub use placeholders::{Servers, fill_in_with_network};
+pub use placeholders::{Servers, fill_in_with_network, is_service_list};
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
 

@@ -6,40 +6,61 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use splitbrain_core::base::NodeName;
-use splitbrain_core::base::placeholders::{fill_in_places, fill_in_with_sums};
+use splitbrain_core::base::placeholders::{fill_in_as, fill_in_places};
+use splitbrain_core::base::{NamedService, NamedServices, NodeName};
 
 /// The servers of a run, and their addresses.
 #[derive(Clone, Copy)]
 pub struct Servers<'a> {
     /// All servers.
     pub names: &'a [NodeName],
+    /// The named services, also those that start later.
+    pub services: &'a NamedServices,
     /// Returns the address of a node.
     pub address_of: fn(NodeName) -> Ipv4Addr,
 }
 
-/// Does the same as [`fill_in_with_sums`] for a server with a network of its own. It also replaces `{address}` by the
-/// server's address, `{data}` by its directory, and `{servers:PATTERN}` by a list of all servers.
+/// Does the same as [`fill_in_as`] for a server with a network of its own. It also replaces `{address}` by the
+/// server's address, `{data}` by its directory, and `{servers:PATTERN}` by a list of its service, or else of all
+/// servers. `{db:PATTERN}` lists the service `db`.
 pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
-    let word = fill_in_servers(&fill_in_with_sums(word, server), servers);
+    let services = servers.services;
+    let mut word = fill_in_as(word, services.id_of(server), services.name_of(server));
+    let peers = services.of(server).map(NamedService::servers);
+    word = fill_in_servers(&word, "servers", Servers { names: peers.as_deref().unwrap_or(servers.names), ..servers });
+    for service in services.all() {
+        word = fill_in_servers(&word, &service.name, Servers { names: &service.servers(), ..servers });
+    }
     fill_in_places(
         &word,
         &[("{address}", (servers.address_of)(server).to_string()), ("{data}", data.display().to_string())],
     )
 }
 
-/// Replaces `{servers:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
+/// Replaces `{LIST:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
 /// for the name of the server, `ADDRESS` for its address, and `ID` for its number.
-fn fill_in_servers(word: &str, servers @ Servers { names, address_of }: Servers<'_>) -> String {
-    const BEGIN: &str = "{servers:";
-    let Some((before, rest)) = word.split_once(BEGIN) else { return word.to_owned() };
+fn fill_in_servers(word: &str, list: &str, servers: Servers<'_>) -> String {
+    let Servers { names, services, address_of } = servers;
+    let Some((before, rest)) = word.split_once(&format!("{{{list}:")) else { return word.to_owned() };
     let Some((pattern, behind)) = rest.split_once('}') else { return word.to_owned() };
+    let behind = fill_in_servers(behind, list, servers);
+    if list != "servers" && !is_service_list(before, pattern) {
+        return format!("{before}{{{list}:{pattern}}}{behind}");
+    }
     let of = |name: NodeName| {
-        let filled = pattern.replace("NAME", &name.to_string()).replace("ADDRESS", &address_of(name).to_string());
-        filled.replace("ID", &name.number.to_string())
+        let filled = pattern.replace("NAME", &services.name_of(name)).replace("ADDRESS", &address_of(name).to_string());
+        filled.replace("ID", &services.id_of(name).to_string())
     };
     let filled: Vec<_> = names.iter().copied().map(of).collect();
-    format!("{before}{}{}", filled.join(","), fill_in_servers(behind, servers))
+    format!("{before}{}{behind}", filled.join(","))
+}
+
+/// Returns whether `{WORD:PATTERN}` after the text `before` lists a service. `${db:-x}` and `{db: 1}` do not.
+#[must_use]
+pub fn is_service_list(before: &str, pattern: &str) -> bool {
+    !before.ends_with('$')
+        && !pattern.starts_with(' ')
+        && ["NAME", "ADDRESS", "ID"].iter().any(|word| pattern.contains(word))
 }
 
 #[cfg(test)]
@@ -50,7 +71,11 @@ mod tests {
 
     #[test]
     fn a_pattern_is_repeated_for_each_server() {
-        let servers = Servers { names: &[NodeName::server(1), NodeName::server(2)], address_of };
+        let servers = Servers {
+            names: &[NodeName::server(1), NodeName::server(2)],
+            services: &NamedServices::default(),
+            address_of,
+        };
         let filled = |word| fill_in_with_network(word, NodeName::server(2), servers, Path::new("/d"));
         let peers = filled("--peers={servers:NAME=http://NAME:2380},{servers:ADDRESS/ID}! {address} {data}/x {print}");
         assert_eq!(peers, "--peers=s1=http://s1:2380,s2=http://s2:2380,10.0.0.1/1,10.0.0.2/2! 10.0.0.2 /d/x {print}");

@@ -1,13 +1,17 @@
 //! `cluster`: starts a whole cluster at once.
 
+use std::ops::Range;
+use std::rc::Rc;
 use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::{NamedService, NodeName, Span, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
+use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, Diagnostic, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed,
-    SourceSpan, arguments,
+    Choice, Choices, CommandInfo, Diagnostic, Duration, List, NewClients, NewNodes, NewServers, NewService, Phase,
+    Seed, SourceSpan, arguments,
 };
 
 use crate::cluster::RunError;
@@ -15,6 +19,7 @@ use crate::experiment::beginnings::await_startup;
 use crate::experiment::command::{Command, CommandFacts, LeaderUse, Statement};
 use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::execution::await_consoles;
+use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
 
 /// The shortest `timeout`. An election takes several round trips at the default delay.
@@ -24,7 +29,7 @@ const MAX_TIMEOUT: Span = Span::seconds(600);
 
 arguments! {
     /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=chain|index] [prevote=on|off]
-    /// [timeout=TIMEOUT] [within TIME]`
+    /// [timeout=TIMEOUT] [service=SERVICE] [within TIME]`
     #[derive(Clone)]
     pub struct Cluster {
         servers: NewServers => key_and_name("servers", "N"),
@@ -34,6 +39,7 @@ arguments! {
         reads: Option<ReadModeChoice> => key_and_name("reads", "READS"),
         prevote: Option<PreVoteModeChoice> => key_and_name("prevote", "PREVOTE"),
         timeout: Option<Duration> => key_and_name("timeout", "TIMEOUT"),
+        service: Option<NewService> => key_and_name("service", "SERVICE"),
         time: Option<Duration> => behind("within"),
     }
 }
@@ -70,6 +76,59 @@ pub fn clear_seed(statement: &mut Statement) {
     statement.set_option("seed", None);
 }
 
+impl Cluster {
+    fn server_numbers(&self) -> Range<u32> {
+        let first = self.service.as_ref().map_or(1, |service| service.first_server);
+        first..first.saturating_add(self.servers)
+    }
+
+    fn client_numbers(&self) -> Range<u32> {
+        let first = self.service.as_ref().map_or(1, |service| service.first_client);
+        first..first.saturating_add(self.clients.unwrap_or(0))
+    }
+
+    fn named_service(&self) -> Option<NamedService> {
+        Some(NamedService { name: self.service.as_ref()?.name.clone(), numbers: self.server_numbers() })
+    }
+
+    fn service_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let name = &self.service.as_ref()?.name;
+        if self.reads.is_some() || self.prevote.is_some() || self.timeout.is_some() {
+            let error = Diagnostic::new("`reads`, `prevote` and `timeout` do not apply to a named service", place);
+            return Some(error.help("remove the option, and configure your program"));
+        }
+        if misspelt([&format!("{{{name}:NAME}}")], place).is_some() {
+            let error = Diagnostic::new(format!("`{name}` is too similar to the placeholder `servers`"), place);
+            return Some(error.help("choose another service name, such as `api`"));
+        }
+        let (servers, clients) = (limits::CLUSTER_SERVERS, limits::CLUSTER_CLIENTS);
+        if self.server_numbers().end > servers + 1 || self.clients.is_some() && self.client_numbers().end > clients + 1
+        {
+            let error = Diagnostic::new(format!("too many nodes with service `{name}`"), place);
+            return Some(
+                error.help(format!("all services together can use the nodes up to s{servers} and c{clients}")),
+            );
+        }
+        None
+    }
+}
+
+/// Makes the name of a service known to later commands, to its program and to reports.
+fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), RunError> {
+    Rc::make_mut(&mut experiment.server_names).insert(service.name.clone(), service.servers());
+    // At the prompt, `run` did not know of this service.
+    if let Some(spec) = experiment.settings.server_program.spec_mut() {
+        spec.services.add(service);
+    }
+    experiment.cluster.record(ScriptEvent::ServiceNamed(service))?;
+    for server in service.servers() {
+        if experiment.cluster.isolate_new_server(server)? {
+            experiment.warn(&RunWarning::JoinsPartition(server))?;
+        }
+    }
+    Ok(())
+}
+
 impl Command for Cluster {
     fn info() -> CommandInfo {
         CommandInfo {
@@ -90,7 +149,13 @@ impl Command for Cluster {
                       TIMEOUT (10ms to 10min) is the servers' election timeout, and the time after which clients retry. \
                       The default is six times the largest delay anywhere in the script, and at least 300ms, so a slow \
                       leader is never replaced. With `timeout`, no delay affects the lines before it. Only built-in \
-                      nodes and programs that use the node protocol receive TIMEOUT.",
+                      nodes and programs that use the node protocol receive TIMEOUT.\n\n\
+                      For an application of several TCP or UDP programs, follow each `run` with its own `cluster` and \
+                      a SERVICE name. With `service=db`, `db` stands for these servers and `db2` for the second, in \
+                      commands and as hostnames. On db2, `{name}` is db2, `{id}` is 2, and `{servers:PATTERN}` lists \
+                      only db. `{db:PATTERN}` lists db on any node. Nodes are numbered after all earlier ones, so db2 \
+                      may also be s4, which is its name in traces, in directories and for `hostname`. Roles such as \
+                      `majority` choose among the servers of all services.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -101,16 +166,20 @@ impl Command for Cluster {
         if let Some(seed) = self.seed {
             experiment.set_seed(seed);
         }
-        experiment.settings.protocol_options = ProtocolOptions {
-            reads: self.reads.unwrap_or_default(),
-            prevote: self.prevote.unwrap_or_default(),
-            ..ProtocolOptions::default()
-        };
         experiment.begin()?;
-        let servers: Vec<_> = (1..=self.servers).map(NodeName::server).collect();
+        if let Some(service) = self.named_service() {
+            announce(experiment, &service)?;
+        } else {
+            experiment.settings.protocol_options = ProtocolOptions {
+                reads: self.reads.unwrap_or_default(),
+                prevote: self.prevote.unwrap_or_default(),
+                ..ProtocolOptions::default()
+            };
+        }
+        let servers: Vec<_> = self.server_numbers().map(NodeName::server).collect();
         // All servers are registered before the first one starts, so that each learns about all others when it starts.
         experiment.servers.extend(&servers);
-        let clients: Vec<_> = (1..=self.clients.unwrap_or(0)).map(NodeName::client).collect();
+        let clients: Vec<_> = self.client_numbers().map(NodeName::client).collect();
         for names in [&servers, &clients] {
             experiment.cluster.prepare(names, &experiment.settings.server_program)?;
         }
@@ -136,19 +205,26 @@ impl Command for Cluster {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.service.is_some() {
+            return self.service_error(place);
+        }
         let timeout = self.timeout.filter(|timeout| !(MIN_TIMEOUT..=MAX_TIMEOUT).contains(timeout))?;
         let error = Diagnostic::new(format!("`timeout={timeout}` is out of range"), place);
         Some(error.help(format!("choose a timeout from {MIN_TIMEOUT} to {MAX_TIMEOUT}")))
     }
 
     fn prepare(&self, settings: &mut Settings) {
-        settings.timeout = self.timeout;
-        settings.members.extend((1..=self.servers).map(NodeName::server));
-        settings.clients.extend((1..=self.clients.unwrap_or(0)).map(NodeName::client));
+        match self.named_service() {
+            Some(service) => settings.services.add(&service),
+            None => settings.timeout = self.timeout,
+        }
+        settings.members.extend(self.server_numbers().map(NodeName::server));
+        settings.clients.extend(self.client_numbers().map(NodeName::client));
     }
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
+            service: self.named_service(),
             seed: self.seed,
             protocols: self.protocols.as_deref().unwrap_or_default(),
             leader_use: (self.reads.is_some() || self.prevote.is_some()).then_some(LeaderUse::ClusterOptions),

@@ -87,7 +87,8 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
     let are_several = started.tickets.len() > 1;
     for &(node, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;
-        let prefix = if are_several { format!("{node}: ") } else { String::new() };
+        let prefix =
+            if are_several { format!("{}: ", experiment.settings.services.name_of(node)) } else { String::new() };
         print_lines(experiment, &prefix, ended.output.lines())?;
         if ended.is_truncated {
             let message = format!(
@@ -162,7 +163,11 @@ impl Command for PrintLog {
                 experiment.refuse(&RunWarning::Dead(node))?;
                 continue;
             }
-            let prefix = if nodes.len() > 1 { format!("{node}: ") } else { String::new() };
+            let prefix = if nodes.len() > 1 {
+                format!("{}: ", experiment.settings.services.name_of(node))
+            } else {
+                String::new()
+            };
             let lines = experiment.cluster.last_log_lines(node);
             print_lines(experiment, &prefix, lines)?;
         }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::addresses::address_of;
-use splitbrain_core::base::{NodeName, OutsideService};
+use splitbrain_core::base::{NamedServices, NodeName, OutsideService};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
@@ -155,6 +155,7 @@ impl RunProgram {
             outside: self.outside.clone().unwrap_or_default(),
             access: self.access(),
             names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
+            services: NamedServices::default(),
             disk: self.disk.unwrap_or_default(),
             options: NodeOptions {
                 user: self.user.clone(),
@@ -247,7 +248,8 @@ impl Command for RunProgram {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.settings.server_program = ServerProgram::User(Rc::new(self.spec()));
+        let spec = NodeSpec { services: experiment.settings.services.clone(), ..self.spec() };
+        experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();
         Ok(())
     }
@@ -364,7 +366,11 @@ fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnosti
 
 fn check_names(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
     let is_host = |name: &String| {
-        let servers = Servers { names: &[NodeName::server(1), NodeName::server(2)], address_of };
+        let servers = Servers {
+            names: &[NodeName::server(1), NodeName::server(2)],
+            services: &NamedServices::default(),
+            address_of,
+        };
         let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '.'].contains(&c);
         name.chars().all(is_allowed) && name != "localhost" && name.parse::<NodeName>().is_err()

@@ -14,12 +14,15 @@ use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, Servers, arguments,
+};
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, advance_or_idle, wait};
+use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{
     Evidence, Experiment, FailureReport, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, WorkloadClient,
     WorkloadRun,
@@ -52,6 +55,7 @@ arguments! {
         length: Option<Count> => key_and_name("length", "LENGTH"),
         writes: Option<Count> => key_and_name("writes", "WRITES"),
         at: Option<AdapterPlace> => key_and_name("at", "PLACE"),
+        servers: Option<Servers> => key_and_name("servers", "SERVERS"),
     }
 }
 
@@ -121,7 +125,8 @@ impl Command for BeginWorkload {
                       at a time. Once a key has been written WRITES times, they replace it with a new key. A \
                       transaction has at most LENGTH micro-operations. If the `run` line has an `adapter`, PLACE says where the \
                       adapters run: at their servers (by default), or at the client nodes, where network faults can \
-                      separate them from their servers.",
+                      separate them from their servers. With SERVERS, such as a named service, only those servers get \
+                      requests.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -134,16 +139,21 @@ impl Command for BeginWorkload {
         settings.wants_evidence |= !settings.clients.is_empty();
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
+        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
+        let targets = self.servers.as_deref().map(resolve).transpose()?;
         let NodeNeeds { requests, client_adapters: at_clients, .. } = self.facts().needs;
         let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
         let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
         // If only client nodes have an adapter, it is meant for all servers.
         let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
         let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
-        let servers = addressed_servers(experiment, request_kinds, at_clients);
+        let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
+        if let Some(&server) = targets.iter().flatten().find(|target| !servers.contains(target)) {
+            return report_unreachable(experiment, server);
+        }
         if let Some(failure) = obstacle(&experiment.cluster, &servers) {
             return experiment.report_finding(&failure);
         }
@@ -202,6 +212,7 @@ impl Command for BeginWorkload {
         run.client_nodes = client_nodes;
         run.has_adapters = has_adapters;
         run.request_kinds = request_kinds;
+        run.targets = targets;
         experiment.workloads.running = Some(run);
         Ok(())
     }
@@ -257,12 +268,27 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
 }
 
 /// Returns the servers that a workload with these requests can address. Adapters at client nodes reach only hosts.
-fn addressed_servers(experiment: &Experiment, kinds: RequestKinds, at_clients: bool) -> Vec<NodeName> {
+fn addressed_servers(
+    experiment: &Experiment,
+    kinds: RequestKinds,
+    at_clients: bool,
+    targets: Option<&[NodeName]>,
+) -> Vec<NodeName> {
     let mut servers = experiment.servers_taking(kinds);
+    if let Some(targets) = targets {
+        servers.retain(|server| targets.contains(server));
+    }
     if at_clients {
         servers.retain(|server| experiment.cluster.capabilities(*server).network);
     }
     servers
+}
+
+/// Reports a server in the option `servers` that cannot take the requests of the workload.
+fn report_unreachable(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
+    let name = experiment.settings.services.name_of(server);
+    let message = format!("the workload cannot reach {name}; name other servers, or add `adapter=` to its `run` line");
+    experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))
 }
 
 /// Returns whether a server of the workload has changed to a program that its requests do not reach.
@@ -601,7 +627,8 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
     }
     wait(experiment, recovery)?;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
-    let mut servers = addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty());
+    let mut servers =
+        addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty(), run.targets.as_deref());
     // An adapter at a client node still reaches a server whose program has changed.
     servers.extend(run.clients.iter().map(|client| client.server).filter(|it| !has_lost_access(experiment, run, *it)));
     servers.sort_unstable();

@@ -60,6 +60,7 @@ impl Experiment {
     /// Reports a gap, by default at the current command.
     pub fn report_gap(&mut self, mut gap: Gap) -> Result<(), RunError> {
         gap.line = gap.line.or(self.current().map(|(line, _)| *line));
+        gap.message = self.settings.services.with_legend(&gap.message);
         self.report_gaps([gap])
     }
 

@@ -304,7 +304,7 @@ impl Experiment {
             return self.fail_as_expected(&frozen);
         }
         let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
-        let text = &(text + &hints);
+        let text = &self.settings.services.with_legend(&(text + &hints));
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NamedServices, NodeName, Span, limits};
 use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
@@ -33,6 +33,8 @@ pub struct Settings {
     pub members: BTreeSet<NodeName>,
     /// The clients that the script joins. At the prompt, those of later commands are not known yet.
     pub clients: BTreeSet<NodeName>,
+    /// The services that the script names. At the prompt, those of later commands are not known yet.
+    pub services: NamedServices,
     /// Whether a command will check the run, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
     /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.

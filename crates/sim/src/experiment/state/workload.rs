@@ -54,6 +54,8 @@ pub struct WorkloadRun {
     pub has_adapters: bool,
     /// What a server must take to be addressed.
     pub request_kinds: RequestKinds,
+    /// The servers to which the script has limited the workload, if it has.
+    pub targets: Option<Vec<NodeName>>,
     /// `clients` may be more than this says, because each server needs at least one for the final requests.
     pub pace: Pace,
     /// The workload's own pace, while `load` has set another.
@@ -172,6 +174,7 @@ impl WorkloadRun {
             client_nodes: Vec::new(),
             has_adapters: false,
             request_kinds: RequestKinds::Nothing,
+            targets: None,
             pace,
             operations: Vec::new(),
             until: now + pace.time,

@@ -35,7 +35,8 @@ impl ReadinessSigns {
             attempt: format!("apply `port={port}` to {node}"),
             source: std::io::Error::other("the result is not a port from 1 to 65535"),
         };
-        let port = spec.port.as_ref().map(|port| port.of(node).ok_or_else(|| invalid(port))).transpose()?;
+        let member = NodeName { number: spec.services.id_of(node), ..node };
+        let port = spec.port.as_ref().map(|port| port.of(member).ok_or_else(|| invalid(port))).transpose()?;
         Ok(Self { port, text: spec.ready.clone() })
     }
 }

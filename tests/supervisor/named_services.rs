@@ -1,0 +1,78 @@
+//! Tests `cluster service=NAME`: its names work in commands, placeholders, the network and reports.
+
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
+
+const SERVICES: &str = r#"run "sh -c 'echo {db:NAME} {servers:NAME} > /tmp/peers; echo up; exec sleep 999'" network=ip ready=up
+cluster service=api servers=1 clients=1
+run "sleep 999" network=ip read="sh -c 'cat {data}/{key} 2>&- || true'" write="sh -c 'echo {value} > {data}/{key}'"
+cluster service=db servers=2 clients=1
+"#;
+
+/// Runs `master` with these arguments on a script that starts the services, and continues with `lines`.
+fn output(arguments: &[&str], lines: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("app.txt"), format!("{SERVICES}{lines}\n")).unwrap();
+    golden(&Run::start_in(directory.path(), &[arguments, &["app.txt"]].concat(), "").end())
+}
+
+#[needs(getent, namespaces, ptrace)]
+#[test]
+fn names_work_where_nodes_do() {
+    let lines = r#"exec db,c2 "echo {name} {id} {servers:NAME/ID} {api:ADDRESS} {db: 1}"
+expect exec c1 "getent hosts db2" contains 10.0.0.3
+when db2 dies: kill api
+kill db2
+restart api,db
+exec api "cat /tmp/peers"
+cut api db
+! exec api "getent hosts db3"
+db1: failProcess
+! exec db1 "true""#;
+    assert_output!(output(&["-v"], lines));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_workload_reaches_only_its_targets() {
+    // The two servers of db share nothing.
+    for (servers, code) in [("db2", 0), ("db", 1), ("api,db2", 5)] {
+        let output = output(&[], &format!("workload durable time=1s servers={servers}"));
+        assert!(output.starts_with(&format!("exit code: {code}")), "{output}");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn reports_show_both_names() {
+    let output = output(&["show", "--node", "db"], "exec db2 \"false\"");
+    assert!(output.contains("db2 (s3)") && output.contains("s3 is db2") && !output.contains("api1 (s1)"), "{output}");
+}
+
+#[test]
+fn formatting_keeps_the_names() {
+    let lines = "cut api db2\npartition api db1 | db2\nwhen db2 dies: kill api\ncrash db2 at call 3\nkill api,db";
+    let output = output(&["fmt"], lines);
+    assert!(output.contains(lines), "{output}");
+}
+
+#[test]
+fn wrong_uses_are_refused() {
+    for (lines, error) in [
+        ("crash db3", "expected one of db1 to db2"),
+        ("when db dies: heal", "does not name a single server"),
+        ("partition db | db1", "is named twice"),
+        ("let db1 = api", "belongs to a service"),
+        ("cluster service=db servers=1", "is already in use"),
+        ("cluster service=db2 servers=1", "is not a valid service name"),
+        ("cluster service=leader servers=1", "is a reserved word"),
+        ("cluster service=web servers=1 timeout=1s", "do not apply"),
+        ("run \"cat\"\ncluster service=web servers=1", "needs a program that uses TCP or UDP"),
+        ("run \"echo {bd:NAME}\" network=ip\ncluster service=web servers=1", "unknown service `bd`"),
+    ] {
+        let output = output(&[], lines);
+        assert!(output.starts_with("exit code: 2") && output.contains(error), "{output}");
+    }
+}
