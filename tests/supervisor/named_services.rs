@@ -22,13 +22,13 @@ fn output(arguments: &[&str], lines: &str) -> String {
 #[test]
 fn names_work_where_nodes_do() {
     let lines = r#"exec db,c2 "echo {name} {id} {servers:NAME/ID} {api:ADDRESS} {db: 1}"
-expect exec c1 "getent hosts db2" contains 10.0.0.3
+expect exec c1 "getent ahostsv4 db2" contains 10.0.0.3
 when db2 dies: kill api
 kill db2
 restart api,db
 exec api "cat /tmp/peers"
 cut api db
-! exec api "getent hosts db3"
+! exec api "timeout 1 bash -c 'echo > /dev/tcp/db2/80'"
 db1: failProcess
 ! exec db1 "true""#;
     assert_output!(output(&["-v"], lines));
@@ -49,6 +49,14 @@ fn a_workload_reaches_only_its_targets() {
 fn reports_show_both_names() {
     let output = output(&["show", "--node", "db"], "exec db2 \"false\"");
     assert!(output.contains("db2 (s3)") && output.contains("s3 is db2") && !output.contains("api1 (s1)"), "{output}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn crash_points_are_chosen_and_reported_by_name() {
+    let lines = "exec db2 \"mkdir {data}/d\"\ncrash db\nrestart db\nexec db2 \"test -d {data}/d\"";
+    let output = output(&["crashes", "--node", "db2", "--calls", "1..1"], lines);
+    assert!(output.contains("failed: 1 crash point of db2 (s3)"), "{output}");
 }
 
 #[test]

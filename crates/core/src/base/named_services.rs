@@ -95,9 +95,13 @@ impl NamedServices {
         text.split_inclusive(ENDS).map(rename).collect()
     }
 
-    /// Returns `s1 is api1, s4 is db2` for the members that a text mentions, if there are any.
+    /// Returns `s1 is api1, s4 is db2` for the members that a text mentions as `s4` or `server 4`, if there are any.
     #[must_use]
     pub fn legend(&self, text: &str) -> Option<String> {
+        if self.0.is_empty() {
+            return None;
+        }
+        let text = text.replace("server s", "s").replace("server ", "s");
         let nodes: BTreeSet<_> = text.split(|c: char| !c.is_alphanumeric()).filter_map(|it| self.member(it)).collect();
         let entries: Vec<_> = nodes.into_iter().map(|node| format!("{node} is {}", self.name_of(node))).collect();
         (!entries.is_empty()).then(|| entries.join(", "))

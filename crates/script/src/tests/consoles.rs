@@ -56,7 +56,7 @@ fn a_canonical_line_means_the_same() {
         let again = parser.parse_line(2, &statement.canonical()).unwrap().unwrap();
         assert_eq!(again.canonical(), statement.canonical(), "{line}");
         assert_eq!((again.arguments.len(), again.typed_name), (statement.arguments.len(), statement.typed_name));
-        assert_eq!(again.console.map(|node| node.name), statement.console.map(|node| node.name));
+        assert_eq!(again.console.as_ref().map(|node| node.name), statement.console.as_ref().map(|node| node.name));
     }
 }
 

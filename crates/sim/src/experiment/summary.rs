@@ -69,6 +69,9 @@ impl CommandSummary {
         if !std::mem::take(&mut events.is_partitioned) {
             parts.extend(link_changes(&links_before, &events.links));
         }
+        for part in &mut parts {
+            *part = events.changes.services().rename(part);
+        }
         parts.extend(changes.notes());
         let mut lines = std::mem::take(&mut events.answers);
         let (before, now) = (events.before, events.now);

@@ -343,7 +343,7 @@ impl Experiment {
     /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
     pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
         self.note_failure();
-        for line in text.lines() {
+        for line in self.settings.services.with_legend(text).lines() {
             self.transcribe(line)?;
         }
         Ok(())
