@@ -304,7 +304,7 @@ impl Experiment {
             return self.fail_as_expected(&frozen);
         }
         let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
-        let text = &(text + &hints);
+        let text = &self.settings.services.with_legend(&(text + &hints));
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
@@ -343,7 +343,7 @@ impl Experiment {
     /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
     pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
         self.note_failure();
-        for line in text.lines() {
+        for line in self.settings.services.with_legend(text).lines() {
             self.transcribe(line)?;
         }
         Ok(())
