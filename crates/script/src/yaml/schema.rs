@@ -29,7 +29,13 @@ pub fn schema<A>(table: &Table<A>) -> Value {
     let [_, _, body] = REPEAT_KEYS;
     let has = |key: &str, value: Value| json!({"type": "object", "required": [key], "properties": {key: value}});
     let with_let = || reference("steps-with-let");
-    let naming = [has("let", json!({})), has(Phase::BLOCK, with_let()), has(REPEAT, has(body, with_let()))];
+    let service = json!({"anyOf": [has("service", json!({})), {"type": "string", "pattern": "service="}]});
+    let naming = [
+        has("let", json!({})),
+        has(cluster, service),
+        has(Phase::BLOCK, with_let()),
+        has(REPEAT, has(body, with_let())),
+    ];
     let mut definitions = json!({"steps-with-let": {"type": "array", "contains": {"anyOf": naming}}});
     define_steps(table, "", &mut definitions);
     define_steps(table, WITH_NAMES, &mut definitions);

@@ -205,8 +205,8 @@ fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
     let diagnostic = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
     Some(diagnostic.help(
-        "add `run \"COMMAND\" network=ip` before the servers start, or `network=localhost` for \
-        programs that share one machine",
+        "add `run \"COMMAND\" network=ip` (in YAML, `- run: {command: COMMAND, network: ip}`) before the servers start, \
+         or `network=localhost` for programs that share one machine",
     ))
 }
 

@@ -58,7 +58,7 @@ impl Command for Stop {
         CommandInfo {
             name: "stop",
             phase: Phase::TakesTime,
-            summary: "Send SIGTERM to server processes, and wait for them to exit.",
+            summary: "Send SIGTERM to TCP or UDP servers, and wait for them to exit. For others, use `kill`.",
             details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
                       program's whole process group. If a program has not exited after TIME (10s by default), it is \
                       killed and the run fails; with `timeout=kill` it is only killed, as by a service manager. \
