@@ -18,7 +18,7 @@ fn output(arguments: &[&str], lines: &str) -> String {
     golden(&Run::start_in(directory.path(), &[arguments, &["app.txt"]].concat(), "").end())
 }
 
-#[needs(getent, namespaces, ptrace)]
+#[needs(getent, ptrace)]
 #[test]
 fn names_work_where_nodes_do() {
     let lines = r#"exec db,c2 "echo {name} {id} {servers:NAME/ID} {api:ADDRESS} {db: 1}"
@@ -34,7 +34,7 @@ db1: failProcess
     assert_output!(output(&["-v"], lines));
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_workload_reaches_only_its_targets() {
     // The two servers of db share nothing.
@@ -44,19 +44,35 @@ fn a_workload_reaches_only_its_targets() {
     }
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn reports_show_both_names() {
     let output = output(&["show", "--node", "db"], "exec db2 \"false\"");
     assert!(output.contains("db2 (s3)") && output.contains("s3 is db2") && !output.contains("api1 (s1)"), "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn crash_points_are_chosen_and_reported_by_name() {
     let lines = "exec db2 \"mkdir {data}/d\"\ncrash db\nrestart db\nexec db2 \"test -d {data}/d\"";
     let output = output(&["crashes", "--node", "db2", "--calls", "1..1"], lines);
     assert!(output.contains("failed: 1 crash point of db2 (s3)"), "{output}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_service_gets_no_program_name_or_adapter_of_another() {
+    let with_adapter = |name| format!("run \"sleep 9\" network=ip adapter={name}\ncluster service={name} servers=1");
+    let foreign_clients =
+        format!("{}\n{} clients=1\nworkload register servers=cat at=clients", with_adapter("cat"), with_adapter("tac"));
+    for (lines, code, part) in [
+        ("exec api \"rm /tmp/peers\"\nkill api\njoinServer api1\nexec api \"cat /tmp/peers\"", 0, "db1,db2 api1"),
+        ("run \"sleep 9\" network=ip names=db\ncluster service=web servers=1", 4, "has the name `db` too"),
+        (&foreign_clients, 1, "needs a running client node"),
+    ] {
+        let output = output(&[], lines);
+        assert!(output.starts_with(&format!("exit code: {code}")) && output.contains(part), "{output}");
+    }
 }
 
 #[test]
@@ -72,6 +88,8 @@ fn wrong_uses_are_refused() {
         ("crash db3", "expected one of db1 to db2"),
         ("when db dies: heal", "does not name a single server"),
         ("partition db | db1", "is named twice"),
+        ("! exec c1 \"ping {bd:NAME}\"", "unknown service `bd`"),
+        ("let db3 = api", "belongs to a service"),
         ("let db1 = api", "belongs to a service"),
         ("cluster service=db servers=1", "is already in use"),
         ("cluster service=db2 servers=1", "is not a valid service name"),

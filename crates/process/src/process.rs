@@ -422,6 +422,9 @@ impl Processes {
         for &server in names.iter().filter(|name| name.is_server()) {
             let aliases = program.names.iter().map(|alias| self.hosts.fill_in(alias, server, Path::new("")));
             self.hosts.aliases.insert(server, aliases.collect());
+            if let Some(alias) = self.hosts.ambiguous_alias(server) {
+                return Err(unusable_option("names", &format!("another service has the name `{alias}` too")));
+            }
         }
         self.hosts.add(names, &program.outside)?;
         self.hosts.note_command(names, &program.words);

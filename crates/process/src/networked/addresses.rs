@@ -81,6 +81,15 @@ impl HostsFile {
         write().map_err(SystemError::while_trying(attempt))
     }
 
+    /// Returns an alias of a server that also stands for a server of another service.
+    pub fn ambiguous_alias(&self, server: NodeName) -> Option<&String> {
+        let service_of = |node| self.services.of(node).map(|service| &service.name);
+        self.aliases.get(&server)?.iter().find(|alias| {
+            let holders = self.aliases.iter().filter(|(_, aliases)| aliases.contains(alias)).map(|(node, _)| *node);
+            holders.chain(self.services.resolve(alias)).any(|other| service_of(other) != service_of(server))
+        })
+    }
+
     /// Notes that the servers among these nodes, which were added before, start with this command.
     pub fn note_command(&mut self, names: &[NodeName], command: &[String]) {
         let starting = || names.iter().copied().filter(|name| name.is_server());

@@ -53,7 +53,7 @@ impl ArgumentReader<'_> {
         if !looks_like_a_name(name.text) {
             return self.refuse(&name, "looks like a node ID", "choose another name, such as `old`");
         }
-        if !self.known.services.resolve(name.text).is_empty() {
+        if self.known.services.named(name.text.trim_end_matches(|c: char| c.is_ascii_digit())).is_some() {
             return self.refuse(&name, "belongs to a service", "choose another name, such as `old`");
         }
         if is_reserved(name.text) {

@@ -13,7 +13,7 @@ use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::commands::stalls::check_stalls;
 use crate::experiment::request_check::RequestCheck;
-use crate::experiment::service_check::{check_service, named_services};
+use crate::experiment::service_check::{check_listed_services, check_service, named_services};
 use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
@@ -56,6 +56,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
             }
         }
         diagnostics.extend(check_service(statement, program.as_ref(), &services));
+        diagnostics.extend(check_listed_services(statement, &services));
         tells_leader |= statement.action.facts().tells_leader;
         if is_networked && !tells_leader {
             diagnostics.extend(check_leader_command(statement));

@@ -31,7 +31,22 @@ pub(super) fn check_service(
     let values = program.environment.iter().map(|(_, value)| value);
     let mut listed = program.words.iter().chain(&program.client).chain(values).flat_map(|text| listed_services(text));
     let unknown = listed.find(|listed| *listed != name && others.named(listed).is_none())?;
-    let error = Diagnostic::new(format!("unknown service `{unknown}`"), statement.place);
-    let help = format!("correct the name, or start the service with `cluster service={unknown} servers=1`");
-    Some(error.label(format!("the `run` line of `{name}` contains `{{{unknown}:PATTERN}}`")).help(help))
+    Some(unknown_service(statement, unknown, &format!("the `run` line of `{name}`")))
+}
+
+/// Returns the error for a placeholder in the command line of `exec` or the like, if it names none of the `services`.
+pub(super) fn check_listed_services(statement: &Statement, services: &NamedServices) -> Option<Diagnostic> {
+    // In a script without services, such text is no placeholder.
+    if services.all().is_empty() || !statement.and_nested().any(|one| one.action.facts().needs.network) {
+        return None;
+    }
+    let text = statement.canonical();
+    let unknown = listed_services(&text).find(|listed| services.named(listed).is_none())?;
+    Some(unknown_service(statement, unknown, "this command"))
+}
+
+fn unknown_service(statement: &Statement, unknown: &str, user: &str) -> Diagnostic {
+    Diagnostic::new(format!("unknown service `{unknown}`"), statement.place)
+        .label(format!("{user} contains `{{{unknown}:PATTERN}}`"))
+        .help(format!("correct the name, or start the service with `cluster service={unknown} servers=1`"))
 }

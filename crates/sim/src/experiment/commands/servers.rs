@@ -25,6 +25,14 @@ arguments! {
     pub struct JoinServer { id: NewServer, time: Option<Duration> => behind("within") }
 }
 
+/// Returns whether a server belongs to one named service, and the latest `run` line to another.
+fn is_program_of_other_service(experiment: &Experiment, server: NodeName) -> bool {
+    let (services, latest) = (&experiment.settings.services, experiment.settings.server_program.spec());
+    let Some(own) = services.of(server) else { return false };
+    let mut others = services.all().iter().filter(|other| other.name != own.name).flat_map(|other| other.servers());
+    others.any(|other| experiment.cluster.spec_of(other) == latest)
+}
+
 impl Command for JoinServer {
     fn info() -> CommandInfo {
         CommandInfo {
@@ -50,7 +58,11 @@ impl Command for JoinServer {
         if is_new && experiment.cluster.isolate_new_server(server)? {
             experiment.warn(&RunWarning::JoinsPartition(server))?;
         }
-        experiment.start(server)?;
+        if is_program_of_other_service(experiment, server) {
+            experiment.restart(server)?;
+        } else {
+            experiment.start(server)?;
+        }
         // Faults outlive a server's program, and the new program may be one that they cannot reach.
         let cluster = &experiment.cluster;
         if !cluster.can_lose_power(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {

@@ -161,7 +161,11 @@ impl Command for BeginWorkload {
         // The commands `read` and `write` cannot express compare-and-set.
         let has_cas =
             at_clients || !servers.iter().any(|server| matches!(access_of(server), Some(Access::Commands(_))));
-        let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter);
+        // The clients of another service have that service's adapter.
+        let fits = |client: &NodeName| {
+            targets.is_none() || is_for_all || servers.iter().any(|server| access_of(server) == access_of(client))
+        };
+        let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter).filter(fits);
         let client_nodes: Vec<_> =
             client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
         if at_clients && client_nodes.is_empty() {
