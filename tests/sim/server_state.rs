@@ -124,3 +124,9 @@ fn names_work_in_yaml() {
         ],
     );
 }
+
+#[test]
+fn a_message_in_yaml_may_be_the_word_every() {
+    let start = "cluster: {servers: 1, clients: 1}\nsteps:\n  - expect: [get, c1, a, ==, 1, within, 1s, ";
+    assert_cases(start, &[("every]", 1, "(\"every\")"), ("every, 500ms, stale]", 1, "(\"stale\")")]);
+}

@@ -22,7 +22,8 @@ impl<A> StepWriter<'_, A> {
             return false;
         }
         let mut message = get + 5;
-        while is(message, "within") || is(message, "every") {
+        // As the last element, `every` is the message.
+        while is(message, "within") || is(message, "every") && message + 1 < nodes.len() {
             message += 2;
         }
         for (index, node) in nodes.iter().enumerate() {
