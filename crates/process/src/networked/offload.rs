@@ -25,10 +25,10 @@ fn split(packet: &Packet) -> Option<Vec<Packet>> {
     let mut lengths = vec![0; count];
     let is_v6 = whole.first()? >> 4 == 6;
     let count = tun_rs::gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, is_v6).ok()?;
-    let parts = parts.iter().zip(&lengths).take(count);
-    let single = |(part, length): (&Vec<u8>, &usize)| {
+    let mut packets = Vec::with_capacity(count);
+    for (part, &length) in parts.iter().zip(&lengths).take(count) {
         let bytes = part[..VIRTIO_NET_HDR_LEN + length].into();
-        Packet { kind: packet.kind.clone(), length: *length, bytes }
-    };
-    Some(parts.map(single).collect())
+        packets.push(Packet { kind: packet.kind.clone(), length, bytes });
+    }
+    Some(packets)
 }
