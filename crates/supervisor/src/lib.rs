@@ -20,7 +20,7 @@
 //! | `lockstep.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
-//! | `stops.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
+//! | `stops.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
@@ -76,6 +76,7 @@ mod random;
 mod random_device;
 mod readiness;
 mod registers;
+mod resumption;
 mod run_queue;
 mod scheduler;
 mod seccomp;

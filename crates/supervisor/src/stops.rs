@@ -3,7 +3,6 @@
 use std::io;
 
 use nix::libc;
-use nix::sys::ptrace;
 use splitbrain_core::base::log_target::{SCHEDULER, SYSCALLS};
 
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
@@ -16,7 +15,7 @@ use crate::spin::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::{Class, class_of, cost_of, handle, name_of};
 use crate::time::Nanoseconds;
-use crate::tracing::{Signal, WaitStatus, wait_for};
+use crate::tracing::{Signal, WaitStatus};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
 
 impl Supervisor {
@@ -35,7 +34,9 @@ impl Supervisor {
                 break;
             }
             self.refresh_vdso_clock(tid);
-            resume_thread(tid, &resume, self.must_see_netpoll(tid))?;
+            if let Resume::WithRegisters(registers) = &resume {
+                registers.store(tid)?;
+            }
             if self.network.is_none() {
                 self.streams.may_have_output = true;
             }
@@ -100,26 +101,6 @@ impl Supervisor {
                     self.await_exit(pid)?;
                 }
                 Ok(None)
-            }
-        }
-    }
-
-    /// Waits until the running thread stops or exits. After `execve`, its leader stops in its place.
-    pub fn wait_for_running(&mut self, tid: Tid) -> io::Result<WaitStatus> {
-        // For a wait on any thread, the kernel looks at every tracee. That is needed only if it may hold
-        // back the report until the other threads of the process have been reaped.
-        let thread = &self.tasks[tid];
-        let is_in_exec = [libc::SYS_execve, libc::SYS_execveat].contains(&thread.last_syscall);
-        let has_followers = tid == Tid::leader_of(thread.pid) && self.tasks[thread.pid].threads.len() > 1;
-        let wanted = (!is_in_exec && !has_followers).then_some(tid);
-        loop {
-            let status = wait_for(wanted)?;
-            match status {
-                _ if status.tid() == tid => return Ok(status),
-                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_EXEC) => return Ok(status),
-                // A process dies with all its threads, and the kernel reports the leader last.
-                WaitStatus::Exited(..) | WaitStatus::Signaled(..) => self.on_thread_death(status),
-                _ => _ = self.tasks.stopped_early.insert(status.tid()),
             }
         }
     }
@@ -339,18 +320,4 @@ impl Supervisor {
 
 fn action_of(handled: Handled) -> SyscallAction {
     handled.unwrap_or_else(|errno| SyscallAction::Return(failure(errno)))
-}
-
-fn resume_thread(tid: Tid, resume: &Resume, stops_at_any_syscall: bool) -> io::Result<()> {
-    if let Resume::WithRegisters(registers) = resume {
-        registers.store(tid)?;
-    }
-    match resume {
-        Resume::Continue | Resume::WithRegisters(_) if stops_at_any_syscall => ptrace::syscall(tid.as_pid(), None)?,
-        Resume::Continue | Resume::WithRegisters(_) => ptrace::cont(tid.as_pid(), None)?,
-        Resume::WithSignal(signal) => splitbrain_sys::ptrace::cont(tid.as_pid(), signal.0)?,
-        Resume::IntoHandler(signal) => splitbrain_sys::ptrace::step(tid.as_pid(), signal.0)?,
-        Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => ptrace::syscall(tid.as_pid(), None)?,
-    }
-    Ok(())
 }

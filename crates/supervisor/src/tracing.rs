@@ -9,6 +9,9 @@ use splitbrain_sys::ptrace;
 use crate::abi::{Plain as _, Siginfo};
 use crate::ids::Tid;
 
+/// How `PTRACE_O_TRACESYSGOOD` marks a syscall stop.
+const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
+
 /// A signal number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signal(pub i32);
@@ -58,6 +61,40 @@ pub fn pending_signals(tid: Tid) -> u64 {
     queued(ptrace::SignalQueue::Thread) | queued(ptrace::SignalQueue::Process)
 }
 
+/// How far a thread runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Until {
+    /// A signal, a ptrace event, or a syscall that the filter stops.
+    Event,
+    /// Also the entry or exit of any syscall.
+    Syscall,
+    Instruction,
+}
+
+/// A ptrace request that resumes a thread.
+#[derive(Clone, Copy, Debug)]
+pub struct Resumption {
+    pub until: Until,
+    pub signal: Signal,
+}
+
+impl From<Until> for Resumption {
+    fn from(until: Until) -> Self {
+        Self { until, signal: Signal::NONE }
+    }
+}
+
+/// Returns whether a stopped thread has the exit of a syscall ahead of it.
+pub fn is_in_syscall(tid: Tid) -> bool {
+    const PTRACE_EVENTMSG_SYSCALL_ENTRY: i64 = 1;
+    let Ok(info) = nix::sys::ptrace::getsiginfo(tid.as_pid()) else { return false };
+    if info.si_code == SYSCALL_STOP {
+        return nix::sys::ptrace::getevent(tid.as_pid()) == Ok(PTRACE_EVENTMSG_SYSCALL_ENTRY);
+    }
+    // Every ptrace event that the supervisor asks for happens within a syscall.
+    info.si_signo == libc::SIGTRAP && info.si_code >> 8 > 0
+}
+
 /// A change in the state of a thread, as `waitpid` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitStatus {
@@ -100,8 +137,6 @@ impl WaitStatus {
 
 /// Waits until a thread stops or exits; with `None`, any thread.
 pub fn wait_for(tid: Option<Tid>) -> io::Result<WaitStatus> {
-    /// How `PTRACE_O_TRACESYSGOOD` marks a syscall stop.
-    const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
     let options = WaitOptions::from_bits_retain(libc::__WALL.cast_unsigned());
     let change = match tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw())) {
         Some(pid) => waitpid(Some(pid), options)?,

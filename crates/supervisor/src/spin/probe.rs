@@ -19,7 +19,7 @@ use crate::spin::pacing::QUICK_PROBE_AFTER;
 use crate::spin::snapshot::{Difference, MemorySnapshot, written_pages};
 use crate::spin::state::GeneralRegisters;
 use crate::state::Supervisor;
-use crate::tracing::{Signal, TraceEvent, WaitStatus};
+use crate::tracing::{Signal, TraceEvent, Until, WaitStatus};
 use crate::watchdog::Trigger;
 
 /// The most words that may change in a round of a cycle.
@@ -134,7 +134,7 @@ impl<'a> Probe<'a> {
             }
             return Err(ProbeEnd::NoCycle);
         }
-        let trap = self.run_to_trap(|tid| ptrace::syscall(tid.as_pid(), None))?;
+        let trap = self.run_to_trap(Until::Syscall)?;
         let state = self.state()?;
         let address = state.general[0];
         // Every hit of the site has to be counted, whether or not a probe is under way.
@@ -144,18 +144,17 @@ impl<'a> Probe<'a> {
 
     /// Executes one instruction, and returns the address of the next.
     pub fn step(&mut self) -> Result<Address, ProbeEnd> {
-        self.run_to_trap(|tid| ptrace::step(tid.as_pid(), None))?;
+        self.run_to_trap(Until::Instruction)?;
         let registers = Registers::of(self.tid)?;
         let address = registers.0.rip;
         if registers.number() >= 0 || self.site() == Some(address) { Err(ProbeEnd::NoCycle) } else { Ok(address) }
     }
 
-    fn run_to_trap(&mut self, resume: impl Fn(Tid) -> nix::Result<()>) -> Result<TraceEvent, ProbeEnd> {
+    fn run_to_trap(&mut self, until: Until) -> Result<TraceEvent, ProbeEnd> {
         let trigger = Trigger { after: QUICK_PROBE_AFTER, not_before: Duration::ZERO };
         // The first interrupt may be for the time that earlier hits have taken.
         for _ in 0..2 {
-            resume(self.tid)?;
-            match self.supervisor.await_event(self.tid, Some(trigger))? {
+            match self.supervisor.await_event(self.tid, until.into(), Some(trigger))? {
                 trap @ TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) => {
                     let is_of_stalls = self.supervisor.is_at_breakpoint(self.tid)?;
                     return if is_of_stalls { Err(ProbeEnd::Event(trap)) } else { Ok(trap) };

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::libc;
-use nix::sys::ptrace;
 use splitbrain_sys::{thread_cpu_time, user_cpu_time};
 
 use crate::action::Resume;
@@ -18,7 +17,7 @@ use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, 
 use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
 use crate::spin::state::Site;
 use crate::state::Supervisor;
-use crate::tracing::{Sequel, Signal, TraceEvent, WaitStatus};
+use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until, WaitStatus};
 use crate::watchdog::Trigger;
 
 /// The cost of a failed comparison of memory at a site, in hits.
@@ -33,36 +32,43 @@ pub enum ThreadStop {
 }
 
 impl Supervisor {
-    /// Waits for the next stop of a thread that has been resumed like this. Returns `None` if its turn is over.
+    /// Resumes a thread, and waits for its next stop. Returns `None` if its turn is over.
     pub fn await_stop(&mut self, tid: Tid, resume: &Resume) -> io::Result<Option<ThreadStop>> {
         self.watchdog.on_resume(self.tasks[tid].pid, tid);
-        let stop = match resume {
-            // The thread executes no loop before it stops again.
-            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => {
-                self.await_stop_in_kernel(tid, resume).map(Some)
+        let stop = match *resume {
+            Resume::IntoHandler(signal) => {
+                self.await_stop_in_kernel(tid, Resumption { until: Until::Instruction, signal }).map(Some)
             }
-            Resume::Continue | Resume::WithRegisters(_) | Resume::WithSignal(_) => self.await_stop_or_park(tid),
+            Resume::ToSyscallExit(..) | Resume::ToUncountedExit(..) => {
+                self.await_stop_in_kernel(tid, Until::Syscall.into()).map(Some)
+            }
+            Resume::WithSignal(signal) => self.await_stop_or_park(tid, Resumption { until: Until::Event, signal }),
+            Resume::Continue | Resume::WithRegisters(_) => self.await_stop_or_park(tid, self.continuation(tid)),
         };
         self.watchdog.on_stop();
         stop
     }
 
-    fn await_stop_in_kernel(&mut self, tid: Tid, resume: &Resume) -> io::Result<ThreadStop> {
+    fn continuation(&self, tid: Tid) -> Resumption {
+        Resumption::from(if self.must_see_netpoll(tid) { Until::Syscall } else { Until::Event })
+    }
+
+    /// For a thread that executes no loop before it stops again.
+    fn await_stop_in_kernel(&mut self, tid: Tid, mut resumption: Resumption) -> io::Result<ThreadStop> {
         loop {
-            match (self.await_event(tid, None)?, resume) {
-                (TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)), _) => {
+            match self.await_event(tid, resumption, None)? {
+                TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
                     return Ok(ThreadStop::Syscall(Registers::of(tid)?));
                 }
-                (TraceEvent::Stop(status), _) => return Ok(ThreadStop::Other(status)),
+                TraceEvent::Stop(status) => return Ok(ThreadStop::Other(status)),
                 // It was sent just before the thread's last stop.
-                (TraceEvent::Interrupt, Resume::IntoHandler(_)) => ptrace::step(tid.as_pid(), None)?,
-                (TraceEvent::Interrupt, _) => ptrace::syscall(tid.as_pid(), None)?,
+                TraceEvent::Interrupt => resumption.signal = Signal::NONE,
             }
         }
     }
 
-    fn await_stop_or_park(&mut self, tid: Tid) -> io::Result<Option<ThreadStop>> {
-        let (mut event, mut failed_probes) = (self.await_event(tid, Some(self.trigger(tid)))?, 0);
+    fn await_stop_or_park(&mut self, tid: Tid, first: Resumption) -> io::Result<Option<ThreadStop>> {
+        let (mut event, mut failed_probes) = (self.await_event(tid, first, Some(self.trigger(tid)))?, 0);
         loop {
             let sequel = match event {
                 TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes)?,
@@ -82,25 +88,26 @@ impl Supervisor {
                 TraceEvent::Stop(status) => return Ok(Some(ThreadStop::Other(status))),
             };
             event = match sequel {
-                Sequel::Resume => {
-                    let resume = if self.must_see_netpoll(tid) { ptrace::syscall } else { ptrace::cont };
-                    resume(tid.as_pid(), None)?;
-                    self.await_event(tid, Some(self.trigger(tid)))?
-                }
+                Sequel::Resume => self.await_event(tid, self.continuation(tid), Some(self.trigger(tid)))?,
                 Sequel::Handle(event) => event,
                 Sequel::EndTurn => return Ok(None),
             };
         }
     }
 
-    /// Waits until the running thread stops or exits, or is interrupted by `trigger`.
-    pub fn await_event(&mut self, tid: Tid, trigger: Option<Trigger>) -> io::Result<TraceEvent> {
+    /// Runs a thread until it stops or exits, or is interrupted by `trigger`.
+    pub fn await_event(
+        &mut self,
+        tid: Tid,
+        mut resumption: Resumption,
+        trigger: Option<Trigger>,
+    ) -> io::Result<TraceEvent> {
         // A second signal might or might not merge with one that is pending.
         let mut trigger = if self.spin.interrupted.contains(&tid) { None } else { trigger };
         let watchdog = Arc::clone(&self.watchdog);
         let mut is_rewound = false;
         loop {
-            let (status, was_sent) = watchdog.allowing_interrupt(trigger.take(), || self.wait_for_running(tid));
+            let (status, was_sent) = watchdog.allowing_interrupt(trigger.take(), || self.run_thread(tid, resumption));
             let status = status?;
             self.spin.interrupted.extend(was_sent.then_some(status.tid()));
             match status {
@@ -120,7 +127,7 @@ impl Supervisor {
                 }
                 _ => return Ok(TraceEvent::Stop(status)),
             }
-            ptrace::cont(tid.as_pid(), None)?;
+            resumption = Until::Event.into();
         }
     }
 

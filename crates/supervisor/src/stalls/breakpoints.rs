@@ -19,7 +19,7 @@ use crate::stalls::policy::{HitDecision, PlaceName, SiteDensity, StallPolicy};
 use crate::stalls::sites::sites_in;
 use crate::stalls::state::{Breakpoints, CodeSite};
 use crate::state::Supervisor;
-use crate::tracing::{Sequel, Signal, TraceEvent, WaitStatus};
+use crate::tracing::{Sequel, Signal, TraceEvent, Until, WaitStatus};
 
 const INT3: u8 = 0xcc;
 /// With this flag an instruction does not trigger a debug register of `spin/` a second time.
@@ -135,8 +135,7 @@ impl Supervisor {
     /// Executes the instruction whose breakpoint has just been removed, and sets that again.
     fn step_over(&mut self, tid: Tid, address: Address) -> io::Result<Sequel> {
         let pid = self.tasks[tid].pid;
-        ptrace::step(tid.as_pid(), None)?;
-        let event = self.await_event(tid, None)?;
+        let event = self.await_event(tid, Until::Instruction.into(), None)?;
         if let Some(process) = self.tasks.process(pid) {
             process.memory.poke(address, &INT3);
         }

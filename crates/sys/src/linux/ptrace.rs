@@ -36,6 +36,15 @@ pub fn step(tid: Pid, signal: i32) -> io::Result<()> {
     check(unsafe { libc::ptrace(libc::PTRACE_SINGLESTEP, tid.as_raw(), UNUSED, number(signal as usize)) })
 }
 
+/// Like [`cont`], but the thread also stops at the next entry or exit of a syscall (`PTRACE_SYSCALL`).
+///
+/// # Errors
+/// `ESRCH`, or `EIO` if `signal` is not a signal.
+pub fn syscall(tid: Pid, signal: i32) -> io::Result<()> {
+    // SAFETY: This request takes `data` as a number, and accesses no memory of this process.
+    check(unsafe { libc::ptrace(libc::PTRACE_SYSCALL, tid.as_raw(), UNUSED, number(signal as usize)) })
+}
+
 /// Replaces the `siginfo_t` of the signal that has stopped a thread (`PTRACE_SETSIGINFO`).
 ///
 /// # Errors
@@ -203,7 +212,7 @@ mod tests {
     #[needs(ptrace)]
     #[test]
     fn cont_and_step_deliver_a_real_time_signal() {
-        for resume in [cont, step] {
+        for resume in [cont, step, syscall] {
             let tracee = stopped_tracee();
             resume(tracee, REAL_TIME_SIGNAL).unwrap();
             assert_eq!(wait(tracee), libc::W_EXITCODE(0, REAL_TIME_SIGNAL));
