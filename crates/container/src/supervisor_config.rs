@@ -43,6 +43,8 @@ pub struct SupervisorConfig {
 /// The network settings of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NetworkConfig {
+    /// The node's hostname, unless it shares one with the others.
+    pub hostname: String,
     /// The node's IP address. The nodes of `network=localhost` all have [`SHARED_ADDRESS`].
     pub address: Ipv4Addr,
     /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.

@@ -42,8 +42,15 @@ impl PrivateFolders<'_> {
         let (mut of_supervisor, mut paths) = (vec![&mut config.file_times], Vec::new());
         of_supervisor.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
         if let Some(network) = &mut config.network {
-            let NetworkConfig { address: _, hosts, output_directory, project_directory, working_directory, access } =
-                network;
+            let NetworkConfig {
+                hostname: _,
+                address: _,
+                hosts,
+                output_directory,
+                project_directory,
+                working_directory,
+                access,
+            } = network;
             of_supervisor.extend([hosts, output_directory]);
             paths.extend(project_directory.iter_mut().chain(working_directory));
             let commands = match access {

@@ -428,6 +428,11 @@ impl Processes {
         }
         self.hosts.add(names, &program.outside)?;
         self.hosts.note_command(names, &program.words);
+        for &member in names.iter().filter(|name| self.hosts.services.of(**name).is_some()) {
+            // Only people use the link. It exists after a restart, and some file systems have none.
+            let _ =
+                std::os::unix::fs::symlink(member.to_string(), self.nodes.join(self.hosts.services.name_of(member)));
+        }
         Ok(())
     }
 
@@ -510,6 +515,7 @@ impl Processes {
         let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
+            hostname: self.hosts.services.name_of(name),
             address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),
@@ -571,7 +577,7 @@ impl Processes {
         directory: Option<&str>,
     ) -> Result<PrivateFolders<'_>, SystemError> {
         let mounts = NodeNamespaces {
-            name: name.to_string(),
+            name: self.hosts.services.name_of(name),
             shared: self.shared_directories(directory),
             nodes: Some(absolute(&self.nodes).into()),
             device: None,
@@ -669,7 +675,8 @@ impl Processes {
         let outside = program.outside.iter().map(|service| self.hosts.route_to(service)).collect();
         let device = Some(DeviceConfig { address: address_of(name), hosts: RawPath::from(&self.hosts.path), outside });
         let shared = self.shared_directories(directory.as_deref());
-        let namespaces = NodeNamespaces { name: name.to_string(), shared, device, ..NodeNamespaces::default() };
+        let namespaces =
+            NodeNamespaces { name: self.hosts.services.name_of(name), shared, device, ..NodeNamespaces::default() };
         if name.is_server() {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));

@@ -169,6 +169,7 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     }
     if is_folder(&path.join(NODES)) {
         remove_file(&path.join(NODES).join(SAVED_FILES))?;
+        remove_member_links(&path.join(NODES))?;
     }
     for node in node_folders(path)? {
         remove_file(&node.join(NODE_LOG))?;
@@ -177,6 +178,17 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
         }
         // This fails if the user has put other files into the directory, which are kept.
         let _ = fs::remove_dir(&node);
+    }
+    Ok(())
+}
+
+/// Removes links such as `db2 -> s4`, because the next run may number its services differently.
+fn remove_member_links(nodes: &Path) -> Result<(), SystemError> {
+    for name in entries(nodes)?.into_iter().filter(|name| name.ends_with(|c: char| c.is_ascii_digit())) {
+        let link = nodes.join(name);
+        if fs::read_link(&link).is_ok_and(|target| target.to_string_lossy().parse::<NodeName>().is_ok()) {
+            remove_file(&link)?;
+        }
     }
     Ok(())
 }

@@ -173,7 +173,7 @@ impl Supervisor {
     /// Without a network of its own a node uses the host's resolver, which does not know its name.
     pub fn hostname(&self) -> &str {
         let network = self.network.as_ref().filter(|network| !network.config.is_on_localhost());
-        network.map_or("localhost", |network| &network.node)
+        network.map_or("localhost", |network| &network.config.hostname)
     }
 
     /// Returns the date that directories, devices and pipes have until a node changes them.

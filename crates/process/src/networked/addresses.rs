@@ -50,13 +50,15 @@ impl HostsFile {
         self.names.dedup();
         let nodes = self.names.iter().map(|node| {
             let address = self.address_of()(*node);
-            let mut of_user = self.aliases.get(node).cloned().unwrap_or_default();
+            let mut names = vec![node.to_string()];
+            names.extend(self.aliases.get(node).into_iter().flatten().cloned());
             if let Some(service) = self.services.of(*node) {
                 let of_service = [self.services.name_of(*node), service.name.clone()];
-                of_user.retain(|name| !of_service.contains(name));
-                of_user.extend(of_service);
+                names.retain(|name| !of_service.contains(name));
+                // A reverse lookup returns the first name, which must be the hostname.
+                names.splice(..0, of_service);
             }
-            let lines = std::iter::once(node.to_string()).chain(of_user).map(|name| {
+            let lines = names.into_iter().map(|name| {
                 let v6 = if self.is_dual { format!("{} {name}\n", ipv6_of(address)) } else { String::new() };
                 format!("{address} {name}\n{v6}")
             });
