@@ -13,8 +13,12 @@ cluster service=db servers=2 clients=1
 
 /// Runs `master` with these arguments on a script that starts the services, and continues with `lines`.
 fn output(arguments: &[&str], lines: &str) -> String {
+    output_of_script(arguments, &format!("{SERVICES}{lines}\n"))
+}
+
+fn output_of_script(arguments: &[&str], script: &str) -> String {
     let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("app.txt"), format!("{SERVICES}{lines}\n")).unwrap();
+    std::fs::write(directory.path().join("app.txt"), script).unwrap();
     golden(&Run::start_in(directory.path(), &[arguments, &["app.txt"]].concat(), "").end())
 }
 
@@ -48,7 +52,10 @@ fn a_workload_reaches_only_its_targets() {
 #[test]
 fn reports_show_both_names() {
     let output = output(&["show", "--node", "db"], "exec db2 \"false\"");
-    assert!(output.contains("db2 (s3)") && output.contains("s3 is db2") && !output.contains("api1 (s1)"), "{output}");
+    assert!(
+        output.contains("db2 (s3)") && output.contains("on db2 exited") && !output.contains("api1 (s1)"),
+        "{output}"
+    );
 }
 
 #[needs(ptrace)]
@@ -94,6 +101,13 @@ fn wrong_uses_are_refused() {
         ("cluster service=db servers=1", "is already in use"),
         ("cluster service=db2 servers=1", "is not a valid service name"),
         ("cluster service=leader servers=1", "is a reserved word"),
+        ("cluster service=bridge servers=1", "is a reserved word"),
+        ("crash majority", "`majority` is ambiguous"),
+        ("when db1 dies: partition halves", "`partition halves` is ambiguous"),
+        ("printLeader", "`printLeader` is ambiguous"),
+        ("role \"true\"", "`role \"true\" of=db`"),
+        ("stall db for 1ms at \"main\"", "is not the name of a node"),
+        ("run \"cat\" network=ip adapter=\"a {bd:NAME}\"\ncluster service=web servers=1", "unknown service `bd`"),
         ("cluster service=web servers=1 timeout=1s", "do not apply"),
         ("run \"cat\"\ncluster service=web servers=1", "needs a program that uses TCP or UDP"),
         ("run \"echo {bd:NAME}\" network=ip\ncluster service=web servers=1", "unknown service `bd`"),
@@ -101,4 +115,75 @@ fn wrong_uses_are_refused() {
         let output = output(&[], lines);
         assert!(output.starts_with("exit code: 2") && output.contains(error), "{output}");
     }
+}
+
+#[needs(ptrace)]
+#[test]
+fn roles_and_reports_stay_within_a_service() {
+    let lines = r#"cluster service=kv servers=3
+role "test {id} = 2" of=kv
+let some = followers,majority,minority
+partition bridge
+run "sleep 999" network=ip
+cluster service=late servers=2
+heal
+role "test {id} = 1" of=db
+printLeader
+crash late1,follower
+snapshot hosts of=db,late exec="uname -n"
+exec db1 "sh -c 'echo s3; false'""#;
+    assert_output!(output(&["-v"], lines));
+}
+
+#[needs(ptrace)]
+#[test]
+fn the_run_directory_links_members_to_their_nodes() {
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path().to_str().unwrap();
+    let target = |name| std::fs::read_link(directory.path().join("nodes").join(name)).ok();
+    output(&["--out", out], "");
+    assert_eq!(target("db1"), Some("s2".into()));
+    output_of_script(&["--out", out, "--force"], "run \"sleep 9\" network=ip\ncluster service=db servers=1");
+    assert_eq!([target("db1"), target("db2")], [Some("s1".into()), None]);
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn services_on_localhost_cannot_share_a_port() {
+    let script = r#"run "python3 -c 'import socket; socket.create_server((str(), {id+5000})).accept()'" network=localhost port={id+5000}
+cluster service=db servers=1
+cluster service=api servers=1"#;
+    let output = output_of_script(&[], script);
+    assert!(output.contains("start api1 on port 5001") && output.contains("db1 has that port"), "{output}");
+}
+
+#[test]
+fn clients_need_adapters_only_for_the_targets_of_a_workload() {
+    for (adapter, servers, is_refused) in [("a", "old", false), ("b", "new", false), ("a", "new", true)] {
+        // The last line keeps the script from running.
+        let lines = format!(
+            "run \"a\" network=ip adapter=a\ncluster service=old servers=1 clients=1\n\
+             run \"b\" network=ip adapter={adapter}\ncluster service=new servers=1 clients=1\n\
+             workload register at=clients servers={servers}\nkill majority"
+        );
+        let output = output(&[], &lines);
+        assert_eq!(output.contains("no adapter for new1"), is_refused, "{output}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_search_counts_majorities_within_services() {
+    let output = output(&["explore", "--majority-serves", "--script"], "workload register servers=db1");
+    assert!(output.contains("requires a service with at least three servers"), "{output}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_stall_names_a_member_that_starts_later() {
+    let lines = r#"run "sh -c 'echo; exec sleep 999'" network=ip threads=scripted
+stall kv2 for 1ms at "syscall write"
+cluster service=kv servers=2"#;
+    let output = output(&["-v"], lines);
+    assert!(output.starts_with("exit code: 0") && output.contains("kv2 thread 1 held"), "{output}");
 }

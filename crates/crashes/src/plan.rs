@@ -97,7 +97,7 @@ fn choose_server(
         }
         (None, Some(first)) => format!("{name} crashes several servers ({names}); choose one, as in `--node {first}`"),
     };
-    Err(SearchError::Invalid(script.plan.services().with_legend(&text)))
+    Err(SearchError::Invalid(script.plan.services().in_message(&text)))
 }
 
 /// Returns the error for a script that fails without the crash of the line with this index.

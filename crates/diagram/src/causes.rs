@@ -155,6 +155,7 @@ impl DrawnFinding {
         let is_lost = |message: &&DrawnMessage| matches!(message.fate, Fate::Lost(_));
         let DrawnMessage { kind, from, to, fate: Fate::Lost(reason), .. } = with_element.last()? else { return None };
         with_element.iter().all(is_lost).then(|| {
+            let [from, to] = [from, to].map(|node| diagram.services.name_of(*node));
             format!("the `{kind}` message that carried it from {from} to {to} was lost ({reason}) and never resent")
         })
     }

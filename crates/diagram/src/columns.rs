@@ -312,11 +312,11 @@ fn message_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
             match &last {
                 Some((moment, from, text, place)) if (*moment, *from, text) == (message.sent, message.from, &said) => {
                     let recipients = lines[*place].text.len() - said.len() - 1;
-                    lines[*place].text.insert_str(recipients, &format!(" {}", message.to));
+                    lines[*place].text.insert_str(recipients, &format!(" {}", diagram.services.name_of(message.to)));
                 }
                 Some(_) | None => {
                     last = Some((message.sent, message.from, said.clone(), lines.len()));
-                    let text = format!("→ {} {said}", message.to);
+                    let text = format!("→ {} {said}", diagram.services.name_of(message.to));
                     lines.push(Line { moment: message.sent, node: Some(message.from), text, tone: tone(message) });
                 }
             }
@@ -324,11 +324,12 @@ fn message_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
         let Some(moment) = message.ended else { continue };
         match &message.fate {
             Fate::Arrived => {
-                let text = format!("← {} {body}", message.from);
+                let text = format!("← {} {body}", diagram.services.name_of(message.from));
                 lines.push(Line { moment, node: Some(message.to), text, tone: tone(message) });
             }
             Fate::Lost(reason) => {
-                let text = format!("✗ {} {}{}", message.to, message.kind, lost_because(reason));
+                let text =
+                    format!("✗ {} {}{}", diagram.services.name_of(message.to), message.kind, lost_because(reason));
                 lines.push(Line { moment, node: Some(message.from), text, tone: Tone::Loss });
             }
             Fate::Open | Fate::Unsent | Fate::Silent => {}
@@ -349,7 +350,14 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
             Some(Cause::Message(place)) => {
                 let message = &diagram.messages[place];
                 let tone = Tone::Message(types.binary_search(&&*message.kind).unwrap_or(0));
-                add(format!("← {} {}", message.from, body_in_words(&message.kind, &message.body)), tone);
+                add(
+                    format!(
+                        "← {} {}",
+                        diagram.services.name_of(message.from),
+                        body_in_words(&message.kind, &message.body)
+                    ),
+                    tone,
+                );
             }
             Some(Cause::Operation(place)) => add(visible(&diagram.operations[place].text), Tone::Command),
             None if diagram.has_packets && matches!(step.what, StepKind::Timer(_)) => {}
@@ -388,6 +396,7 @@ fn lost_in_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
         // answer, it has no column, so the message is shown at its sender.
         let is_on_way = past.steps.iter().any(|step| diagram.steps[*step].node == message.to);
         let (node, other) = if is_on_way { (message.to, message.from) } else { (message.from, message.to) };
+        let other = diagram.services.name_of(other);
         Some((node, format!("✗ {other} {}{}", body_in_words(&message.kind, &message.body), lost_because(reason))))
     };
     let named = past.lost.iter().filter_map(|place| node_and_text(&diagram.messages[*place]));

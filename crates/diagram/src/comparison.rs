@@ -49,7 +49,8 @@ pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Ton
             Likeness::Equal | Likeness::Shifted => "|",
             Likeness::Different => "≠",
         };
-        let [left, right] = row.lines.map(|line| line.map_or(String::new(), |line| cell(line, column)));
+        let [left, right] =
+            [0, 1].map(|side| row.lines[side].map_or(String::new(), |line| cell(runs[side].0, line, column)));
         let [left_tone, right_tone] = row.lines.map(|line| line.map_or(Tone::Plain, |line| line.tone));
         let text = format!("{} {mark} {}", paint(left_tone, &padded(&left, column)), paint(right_tone, &right));
         out.push_str(text.trim_end());
@@ -75,8 +76,8 @@ fn title(name: &str, column: usize) -> String {
 }
 
 /// Returns a line with its time and node, as far as it fits into a column.
-fn cell(line: &Line, column: usize) -> String {
-    let node = line.node.map_or("──".to_owned(), |node| node.to_string());
+fn cell(diagram: &Diagram, line: &Line, column: usize) -> String {
+    let node = line.node.map_or("──".to_owned(), |node| diagram.services.name_of(node));
     fitted(&format!("{}{node} {}", padded(&line.moment.at.to_string(), TIME), line.text), column)
 }
 

@@ -93,6 +93,9 @@ impl LinkFaultReader {
             of_nodes.read(step);
         }
         faults.extend(of_nodes.faults);
+        for fault in &mut faults {
+            fault.text = diagram.services.rename(&fault.text);
+        }
         faults.sort_by_key(|fault| fault.begun);
         faults
     }

@@ -82,16 +82,18 @@ fn without_fault_commands(mut lines: Vec<LogLine>, diagram: &Diagram) -> Vec<Log
         if diagram.notes[*note].kind != NoteKind::Command {
             continue;
         }
-        let words: Vec<_> = command.split(' ').collect();
+        let renamed = diagram.services.rename(command);
+        let words: Vec<_> = renamed.split(' ').collect();
         let is_fault = |line: &&mut LogLine| matches!(line.source, LogSource::LinkFault(_) | LogSource::NodeFault(_));
         let is_effect = |line: &&mut LogLine| match (line.node, line.text.strip_prefix(FAULT_BEGINS)) {
-            (Some(node), _) => NODE_COMMANDS.contains(&words[0]) && words.contains(&&*node.to_string()),
-            (None, Some(fault)) => fault == command,
+            (Some(node), _) => NODE_COMMANDS.contains(&words[0]) && words.contains(&&*diagram.services.name_of(node)),
+            (None, Some(fault)) => fault == renamed,
             (None, None) => HEALING_COMMANDS.contains(&words[0]),
         };
         let mut faults = later.iter_mut().take_while(|line| line.moment.at == moment.at && is_fault(line));
         let Some(fault) = faults.find(is_effect) else { continue };
-        let said = format!("{} {}", fault.node.map(|node| node.to_string()).unwrap_or_default(), fault.text);
+        let said =
+            format!("{} {}", fault.node.map(|node| diagram.services.name_of(node)).unwrap_or_default(), fault.text);
         if !words[1..].iter().all(|word| said.split(' ').any(|other| other == *word)) {
             fault.text = format!("{} (`{command}`)", fault.text);
         }
@@ -165,7 +167,8 @@ fn operation_lines(diagram: &Diagram) -> Vec<LogLine> {
     let mut lines = Vec::new();
     for (index, operation) in diagram.operations.iter().enumerate() {
         let DrawnOperation { client, server, text, brief_answer, judgement, .. } = operation;
-        let request = server.map_or_else(|| text.clone(), |server| format!("@{server} {text}"));
+        let request =
+            server.map_or_else(|| text.clone(), |server| format!("@{} {text}", diagram.services.name_of(server)));
         let mut add = |moment, source, text| lines.push(LogLine { moment, node: Some(*client), source, text });
         add(operation.begun, LogSource::Invocation(index), format!("invoke {request}"));
         let outcome = match operation.outcome {

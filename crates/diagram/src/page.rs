@@ -110,7 +110,7 @@ fn timeline(diagram: &Diagram) -> String {
         timeline.add_fault(fault.begun.at, fault.ended.map_or(diagram.end, |ended| ended.at), &fault.text);
     }
     for step in diagram.steps.iter().filter(|step| step.changes.role == Some(ServerRole::Leader)) {
-        timeline.add_leader(step.moment.at, &format!("{} is leader", step.node));
+        timeline.add_leader(step.moment.at, &format!("{} is leader", diagram.services.name_of(step.node)));
     }
     for finding in &diagram.findings {
         timeline.add_finding(finding.wrong_moment(diagram).at);

@@ -2,10 +2,13 @@
 //!
 //! These are aliases. Traces, directories and addresses keep the [`NodeName`], so no format depends on a script's names.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::base::identity::{NodeKind, NodeName};
+
+/// What precedes the number of a server in prose.
+const SERVER: &str = "server ";
 
 /// Servers that one `cluster` command has started under a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,15 +87,57 @@ impl NamedServices {
         if self.of(node).is_some() { format!("{} ({node})", self.name_of(node)) } else { node.to_string() }
     }
 
-    /// Replaces words such as `s4` and `s4:80` by `db2` and `db2:80`. Not for text that quotes a program's output.
+    /// Divides servers by their services. Those without one form a group too.
+    #[must_use]
+    pub fn groups(&self, servers: impl IntoIterator<Item = NodeName>) -> Vec<Vec<NodeName>> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for server in servers {
+            groups.entry(self.of(server).map(|service| service.numbers.start)).or_default().push(server);
+        }
+        groups.into_values().collect()
+    }
+
+    /// Replaces `s4` and `server 4` by `db2`, except in quotes, in paths, and in what is marked as a program's output.
     #[must_use]
     pub fn rename(&self, text: &str) -> String {
-        const ENDS: [char; 3] = [' ', ':', ','];
-        let rename = |part: &str| {
-            let word = part.trim_end_matches(ENDS);
-            self.member(word).map_or_else(|| part.to_owned(), |node| self.name_of(node) + &part[word.len()..])
+        if self.0.is_empty() {
+            return text.to_owned();
+        }
+        let mut renamed = String::new();
+        for line in text.split_inclusive('\n') {
+            let (prose, output) = line.split_at(start_of_output(line));
+            renamed.extend([&self.rename_prose(prose), output]);
+        }
+        renamed
+    }
+
+    fn rename_prose(&self, text: &str) -> String {
+        let (mut renamed, mut rest) = (String::new(), text);
+        while let Some(first) = rest.chars().next() {
+            let length = if let Some((node, length)) = self.leading_member(rest) {
+                renamed += &self.name_of(node);
+                length
+            } else {
+                let length = match first {
+                    '`' | '"' => rest[1..].find(first).map_or(rest.len(), |inside| inside + 2),
+                    _ => leading_word(rest).len().max(first.len_utf8()),
+                };
+                renamed += &rest[..length];
+                length
+            };
+            rest = &rest[length..];
+        }
+        renamed
+    }
+
+    /// Returns the member with which a text begins, and the length of its mention. A legend is no mention.
+    fn leading_member(&self, text: &str) -> Option<(NodeName, usize)> {
+        let (node, length) = match text.strip_prefix(SERVER).map(leading_word) {
+            Some(number) => (self.member(&format!("s{number}"))?, SERVER.len() + number.len()),
+            None => (self.member(leading_word(text))?, leading_word(text).len()),
         };
-        text.split_inclusive(ENDS).map(rename).collect()
+        let is_legend = text[length..].starts_with(&format!(" is {}", self.name_of(node)));
+        (!is_legend).then_some((node, length))
     }
 
     /// Returns `s1 is api1, s4 is db2` for the members that a text mentions as `s4` or `server 4`, if there are any.
@@ -107,15 +152,55 @@ impl NamedServices {
         (!entries.is_empty()).then(|| entries.join(", "))
     }
 
-    /// Adds the legend to the first line of a message. What the message quotes stays as it is.
+    /// [Renames](Self::rename) the members in the first line of a message. Later lines may be a program's output, so
+    /// they stay as they are, and a legend explains the names that remain.
     #[must_use]
-    pub fn with_legend(&self, text: &str) -> String {
-        let Some(legend) = self.legend(text) else { return text.to_owned() };
+    pub fn in_message(&self, text: &str) -> String {
         let (first, rest) = text.split_at(text.lines().next().unwrap_or_default().trim_end_matches(':').len());
-        format!("{first} ({legend}){rest}")
+        let first = self.rename(first);
+        let renamed = format!("{first}{rest}");
+        match self.legend(&renamed) {
+            Some(legend) if !first.contains(&legend) => format!("{first} ({legend}){rest}"),
+            Some(_) | None => renamed,
+        }
     }
 
     fn member(&self, word: &str) -> Option<NodeName> {
         word.parse().ok().filter(|node| self.of(*node).is_some())
+    }
+}
+
+/// Returns where a line of a message begins to repeat a program's output without quotes, or else its length.
+fn start_of_output(line: &str) -> usize {
+    if line.trim_start().starts_with("| ") {
+        return 0;
+    }
+    let Some(last) = line.find("; last output: ") else { return line.len() };
+    // An exception may come first: `exited with code 1 after KeyError: s3; last output: bye`.
+    line[..last].find(" after ").unwrap_or(last)
+}
+
+/// Returns the word, hostname or path with which a text begins.
+fn leading_word(text: &str) -> &str {
+    let end = text.find(|c: char| !c.is_alphanumeric() && !"/._-".contains(c)).unwrap_or(text.len());
+    text[..end].trim_end_matches('.')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_are_renamed_but_not_what_they_quote() {
+        let services = NamedServices(vec![NamedService { name: "db".to_owned(), numbers: 2..4 }]);
+        for (text, expected) in [
+            ("server 2 → s3:80 (s2), s1, s22, server 22, s3.", "db1 → db2:80 (db1), s1, s22, server 22, db2."),
+            ("s2 has `s3`, \"s3\", a/s3 and s3.log", "db1 has `s3`, \"s3\", a/s3 and s3.log (s3 is db2)"),
+            ("s2 failed after E: s3; last output: s3", "db1 failed after E: s3; last output: s3 (s3 is db2)"),
+            ("s2 printed:\n  s3", "db1 printed (s3 is db2):\n  s3"),
+        ] {
+            assert_eq!(services.in_message(text), expected);
+            assert_eq!(services.in_message(expected), expected);
+        }
     }
 }

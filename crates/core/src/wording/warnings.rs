@@ -20,6 +20,8 @@ two_texts! {
         JoinsPartition(server: NodeName) =>
             frozen("{server} joins during a partition, and is alone")
             message("{server} joins during a partition, so it is isolated"),
+        ServiceJoinsPartition(service: String) =>
+            frozen("{service} starts during a partition, so its servers are cut off from all other servers"),
         NoPendingCrash(server: NodeName) => frozen("no crash of {} is pending", server.in_words()),
         PauseOfDead(server: NodeName) => frozen("{} is dead: it cannot be paused", server.in_words()),
         AlreadyPaused(server: NodeName) => frozen("{} is already paused", server.in_words()),
@@ -232,6 +234,7 @@ impl RunWarning {
             | Self::ResultNotAwaited(..)
             | Self::OutputNotAwaited(..) => GapKind::NoEvidence,
             Self::JoinsPartition(..)
+            | Self::ServiceJoinsPartition(..)
             | Self::InputUnread(..)
             | Self::DiskExit(..)
             | Self::WriteLost(..)

@@ -30,6 +30,7 @@ pub fn losses_in_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
         let (moment, node) = (diagram.steps[*crash].moment, diagram.steps[*crash].node);
         let is_on_way = past.steps.iter().any(|step| diagram.steps[*step].node == node);
         (is_on_way && Some(moment) <= ended && !losses.is_empty()).then(|| {
+            let node = diagram.services.name_of(node);
             let text = visible(&format!("{node} crashed and lost {}", DiskLoss::summary(losses)));
             Line { moment, node: None, text, tone: Tone::Loss }
         })

@@ -33,7 +33,7 @@ const SIDES: [&str; 2] = ["A", "B"];
 #[must_use]
 pub fn comparison_page(runs: [(&Diagram, &str); 2], view: &View) -> String {
     let diagrams = runs.map(|(diagram, _)| diagram);
-    let [left, right] = diagrams.map(|diagram| lines(diagram, view));
+    let [left, right] = diagrams.map(|diagram| named_lines(diagram, view));
     let lines = [left.as_slice(), right.as_slice()];
     let mut alignment = Alignment::new(lines, LINES_AFTER);
     let left_out = trim_end(&mut alignment, lines);
@@ -51,6 +51,17 @@ pub fn comparison_page(runs: [(&Diagram, &str); 2], view: &View) -> String {
         rows_behind(&alignment.after),
     );
     document(&format!("{} | {}", runs[0].1, runs[1].1), STYLE, &body)
+}
+
+/// Returns the lines of a run. Those of a service's member begin with its name in the service.
+fn named_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
+    let mut lines = lines(diagram, view);
+    for line in &mut lines {
+        if let Some(member) = line.node.filter(|node| diagram.services.of(*node).is_some()) {
+            line.text = format!("({}) {}", diagram.services.name_of(member), line.text);
+        }
+    }
+    lines
 }
 
 /// Removes the last rows if they lack a line only because of [`LINES_AFTER`]. Returns a remark on what is left out.

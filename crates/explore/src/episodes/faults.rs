@@ -213,10 +213,12 @@ pub fn skew_clocks(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> 
 }
 
 fn isolate(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    let (mut minority, mut rest) = (vec![target], stage.others(target));
-    while minority.len() + 2 < rest.len() && stage.rng.one_in(2) {
-        minority.push(rest.remove(stage.rng.index(rest.len())));
+    let (mut minority, mut majority) = (vec![target], stage.shape.peers(target));
+    while minority.len() + 2 < majority.len() && stage.rng.one_in(2) {
+        minority.push(majority.remove(stage.rng.index(majority.len())));
     }
+    let mut rest = stage.others(target);
+    rest.retain(|server| !minority.contains(server));
     stage.inject(LinkAction::Cut(SelectedLinks::both_ways(minority, rest)))
 }
 

@@ -398,7 +398,9 @@ impl Episode<'_, '_> {
     fn follower(&mut self) -> Result<NodeName, Halt> {
         let (leader, stage) = (self.leader()?, &mut *self.stage);
         let weight = |server| if stage.observer.stores_data(server) { 4 } else { 1 };
-        let followers: Vec<_> = stage.others(leader).into_iter().map(|server| (weight(server), server)).collect();
+        let peers = stage.shape.peers(leader);
+        let followers = if peers.is_empty() { stage.others(leader) } else { peers };
+        let followers: Vec<_> = followers.into_iter().map(|server| (weight(server), server)).collect();
         Ok(stage.rng.weighted(&followers))
     }
 

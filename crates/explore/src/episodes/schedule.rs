@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_core::base::{Draw, Rng, Span};
+use splitbrain_core::base::{Draw, NodeName, Rng, Span};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_sim::experiment::ServiceGoal;
 
@@ -159,12 +159,9 @@ impl EpisodeRun<'_> {
         };
         let mut checks = vec![Action::Probe(goal, limit)];
         if self.liveness.of_majority {
-            let (mut minority, mut majority) = (Vec::new(), self.schedule.cluster.servers.clone());
-            // Consecutive seeds try each server.
-            minority.push(majority.remove((self.seed % majority.len() as u64) as usize));
-            while minority.len() + 2 < majority.len() {
-                minority.push(majority.remove(rng.index(majority.len())));
-            }
+            let minority = self.draw_minorities(rng);
+            let mut majority = self.schedule.cluster.servers.clone();
+            majority.retain(|server| !minority.contains(server));
             let kinds = &self.schedule.kinds;
             let (fault, heal) = if kinds.contains(&PROCESSES) && rng.one_in(2) {
                 (ServerAction::Kill(minority.into()).into(), ServerAction::RestartWithin(limit).into())
@@ -180,6 +177,20 @@ impl EpisodeRun<'_> {
             }
         }
         EpisodeRecovery { limit, checks, restarts_after_full_disk }
+    }
+
+    /// Draws a largest minority of each service.
+    fn draw_minorities(&self, rng: &mut Rng) -> Vec<NodeName> {
+        let mut minorities = Vec::new();
+        for mut majority in self.schedule.cluster.replica_groups() {
+            // Consecutive seeds try each server.
+            let mut minority = vec![majority.remove((self.seed % majority.len() as u64) as usize)];
+            while minority.len() + 2 < majority.len() {
+                minority.push(majority.remove(rng.index(majority.len())));
+            }
+            minorities.extend(minority);
+        }
+        minorities
     }
 
     /// Runs the episodes of a window.

@@ -72,7 +72,8 @@ impl ProgramSchedule {
         let has_client_hosts = has_packets
             && (plan.has_periods() || kinds.needs_episodes() || client_programs(&statements).next().is_some());
         let client_hosts = if has_client_hosts { clients } else { Vec::new() };
-        let cluster = ClusterShape { servers, client_hosts, has_packets, ..ClusterShape::default() };
+        let cluster =
+            ClusterShape { servers, services: plan.services(), client_hosts, has_packets, ..ClusterShape::default() };
         kinds.check(&plan, &cluster)?;
         let needs_supervisor = kinds.needs_episodes().then(|| format!("`--faults {kinds}`"));
         Ok(Self { plan, cluster, kinds, needs_supervisor })

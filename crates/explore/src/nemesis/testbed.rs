@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Rng, Span};
+use splitbrain_core::base::{NamedServices, NodeName, Rng, Span};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
@@ -21,6 +21,8 @@ pub const MAX_DELAY: Span = Span::milliseconds(20);
 #[derive(Clone, Debug, Default)]
 pub struct ClusterShape {
     pub servers: Vec<NodeName>,
+    /// The named services. Each has its own leader and majority.
+    pub services: NamedServices,
     /// The clients that get their operations from the nemesis. Empty beside a workload.
     pub clients: Vec<NodeName>,
     /// The clients whose links have faults, although the nemesis gives them no operations.
@@ -33,6 +35,21 @@ pub struct ClusterShape {
     pub has_packets: bool,
     /// Whether a run has shown that the servers of a program have simulated disks.
     pub can_lose_power: bool,
+}
+
+impl ClusterShape {
+    /// Returns the servers of each service that keeps a majority without one of them.
+    pub fn replica_groups(&self) -> Vec<Vec<NodeName>> {
+        let mut groups = self.services.groups(self.servers.iter().copied());
+        groups.retain(|group| group.len() >= 3);
+        groups
+    }
+
+    /// Returns the other servers of a server's service.
+    pub fn peers(&self, one: NodeName) -> Vec<NodeName> {
+        let is_peer = |other: &NodeName| *other != one && self.services.of(*other) == self.services.of(one);
+        self.servers.iter().copied().filter(is_peer).collect()
+    }
 }
 
 /// A run, with the RNG that chooses its next actions.

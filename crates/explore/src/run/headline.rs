@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use splitbrain_checker::consistency::{Budget, Explanation, ModelName, explanation};
 use splitbrain_checker::history::{Call, CallLog, CallOutcome, History, Request};
-use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::base::{NamedServices, NodeName, SystemError, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Event, EventHeader, FailureKind, Interest, Measure, Observer, ScriptEvent};
 use splitbrain_logs::error_line;
@@ -31,16 +31,20 @@ struct Leaders(Rc<RefCell<LeaderLog>>);
 struct LeaderLog {
     changes: Vec<(Time, Option<NodeName>)>,
     has_finding: bool,
+    services: NamedServices,
 }
 
 impl Observer for Leaders {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         self.0.borrow_mut().has_finding |= matches!(event, Event::Script(ScriptEvent::Finding { .. }));
+        if let Event::Script(ScriptEvent::ServiceNamed(service)) = event {
+            self.0.borrow_mut().services.add(service);
+        }
         Ok(())
     }
 
     fn measure(&mut self, at: Time, measure: &Measure<'_>) {
-        if let (Measure::Leads { leader }, LeaderLog { changes, has_finding: false }) =
+        if let (Measure::Leads { leader }, LeaderLog { changes, has_finding: false, .. }) =
             (measure, &mut *self.0.borrow_mut())
         {
             changes.push((at, leader.map(|leader| leader.server)));
@@ -62,6 +66,16 @@ impl HeadlineRecorder {
 
     /// Returns the line for a finding, or `None` if the finding itself says as much.
     pub fn headline(&self, finding: &ScriptFinding) -> Option<String> {
+        let headline = self.describe(finding)?;
+        // The text of a command's failure has the names from services already, and may quote a log.
+        Some(if finding.kind == FailureKind::Command {
+            headline
+        } else {
+            self.leaders.0.borrow().services.rename(&headline)
+        })
+    }
+
+    fn describe(&self, finding: &ScriptFinding) -> Option<String> {
         use FailureKind::{
             Divergence, DuplicateRequest, FailedProbe, ReorderedWrite, StaleRead, UnreadableLog, Violation,
         };

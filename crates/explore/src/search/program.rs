@@ -51,6 +51,9 @@ impl ProgramSearch {
             if liveness.of_majority && schedule.cluster.servers.len() < 3 {
                 return Err(format!("{option} requires at least three servers"));
             }
+            if liveness.of_majority && schedule.cluster.replica_groups().is_empty() {
+                return Err(format!("{option} requires a service with at least three servers"));
+            }
             if liveness.of_majority && schedule.plan.acts_between_faults() {
                 return Err(format!(
                     "{option} allows only `wait` between the first and the last fault, because other lines may take servers away"

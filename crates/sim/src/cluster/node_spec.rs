@@ -75,6 +75,17 @@ impl NodeSpec {
         if kind.is_server() { &self.words } else { &self.client }
     }
 
+    /// Returns all texts in which placeholders are replaced.
+    pub fn templates(&self) -> impl Iterator<Item = &String> {
+        let of_access = match &self.access {
+            Some(Access::Adapter(words)) => vec![words],
+            Some(Access::Commands(commands)) => vec![&commands.read, &commands.write],
+            Some(Access::Gateway(..)) | None => Vec::new(),
+        };
+        let lists = [&self.words, &self.client, &self.names].into_iter().chain(of_access);
+        lists.flatten().chain(self.environment.iter().map(|(_, value)| value)).chain(self.folder.path())
+    }
+
     /// Returns whether a node of this kind runs a program on a terminal.
     #[must_use]
     pub fn has_terminal(&self, kind: NodeKind) -> bool {

@@ -11,9 +11,9 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Source, nearest_cho
 use crate::experiment::command::{LeaderUse, Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
-use crate::experiment::commands::stalls::check_stalls;
+use crate::experiment::commands::stalls::{check_stalled_node, check_stalls};
 use crate::experiment::request_check::RequestCheck;
-use crate::experiment::service_check::{check_listed_services, check_service, named_services};
+use crate::experiment::service_check::{check_listed_services, check_roles, check_service, named_services};
 use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
@@ -38,9 +38,10 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     let (mut is_networked, mut tells_leader) = (false, false);
     let mut requests = RequestCheck::default();
     let (services, mut program) = (named_services(statements), None);
+    let servers = joined_nodes(statements).into_iter().filter(|node| node.is_server()).collect();
     let mut is_in_block = false;
     for statement in statements {
-        diagnostics.extend(check_arguments(statement));
+        diagnostics.extend(check_stalled_node(statement, &services).or_else(|| check_arguments(statement)));
         match statement.command.phase {
             Phase::Block => is_in_block = true,
             Phase::BlockEnd => is_in_block = false,
@@ -58,7 +59,10 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         diagnostics.extend(check_service(statement, program.as_ref(), &services));
         diagnostics.extend(check_listed_services(statement, &services));
         tells_leader |= statement.action.facts().tells_leader;
-        if is_networked && !tells_leader {
+        // A `role` without `of` is an error of its own, which later lines need not repeat.
+        if let Some(error) = check_roles(statement, &services, &servers, tells_leader) {
+            diagnostics.push(error);
+        } else if is_networked && !tells_leader {
             diagnostics.extend(check_leader_command(statement));
         }
         let without_network = if is_networked { None } else { check_network(statement) };
@@ -81,7 +85,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     }
     diagnostics.extend(check_fault_periods(statements));
     if diagnostics.is_empty() {
-        diagnostics.extend(check_stalls(statements));
+        diagnostics.extend(check_stalls(statements, &services));
     }
     diagnostics
 }

@@ -237,7 +237,8 @@ fn reported_roles(experiment: &Experiment) -> Vec<String> {
         ReportedStatus { role: Some(role), term, .. } => format!("{server}: {role}, term {}", term.unwrap_or(0)),
         ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
     };
-    experiment.servers.iter().map(role).collect()
+    let servers = experiment.servers.iter().filter(|server| experiment.settings.has_role(**server));
+    servers.map(|server| experiment.settings.services.rename(&role(server))).collect()
 }
 
 /// Returns how and when a dead server died, in words.

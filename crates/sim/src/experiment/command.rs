@@ -104,6 +104,10 @@ pub struct CommandFacts<'c> {
     pub may_precede_expected_exit: bool,
     /// Whether it tells the master how to find the leader of servers that do not report their role.
     pub tells_leader: bool,
+    /// The servers to which an option limits it, if it is `role` or `workload`.
+    pub limited_to: Option<&'c [Target]>,
+    /// Whether it divides the servers by their number, without naming them.
+    pub divides_servers: bool,
     /// What it needs of the nodes.
     pub needs: NodeNeeds,
     /// The words for which it cannot be part of another command, because it must be certain to run.

@@ -80,12 +80,12 @@ impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Warning { line, warning, details: "", .. }) => {
-                let warning = self.services.with_legend(&warning.to_string());
+                let warning = self.services.in_message(&warning.to_string());
                 self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
             }
             Event::Script(ScriptEvent::Warning { line, warning, details, .. }) => {
-                let warning = self.services.with_legend(&warning.to_string());
-                self.sink.line(format_args!("warning: {}:{line}: {warning}; {details}", self.script))
+                let warning = self.services.in_message(&format!("{warning}; {details}"));
+                self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
                 self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))

@@ -3,10 +3,11 @@
 //! A node keeps the program of the last `run` before its start, so one cluster may have servers that take all
 //! requests, some, or none. The check follows a script line by line, and so serves the prompt too.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use splitbrain_core::base::NodeName;
-use splitbrain_script::Diagnostic;
+use splitbrain_core::base::{NamedServices, NodeName};
+use splitbrain_core::gateway::Access;
+use splitbrain_script::{Diagnostic, Target};
 
 use crate::cluster::RequestKinds;
 use crate::experiment::command::Statement;
@@ -18,8 +19,12 @@ pub struct RequestCheck {
     next: RequestKinds,
     servers: BTreeMap<NodeName, RequestKinds>,
     clients: BTreeMap<NodeName, RequestKinds>,
-    /// The servers that have joined after a client node with adapters, which learns their commands when it starts.
-    late_servers: BTreeSet<NodeName>,
+    /// The servers that have joined after a client node with adapters, which learns their commands when it starts. Each
+    /// has the adapters of those clients.
+    late_servers: BTreeMap<NodeName, Vec<Access>>,
+    next_access: Option<Access>,
+    adapters: BTreeMap<NodeName, Access>,
+    services: NamedServices,
 }
 
 impl Default for RequestCheck {
@@ -28,7 +33,10 @@ impl Default for RequestCheck {
             next: RequestKinds::NodeProtocol,
             servers: BTreeMap::new(),
             clients: BTreeMap::new(),
-            late_servers: BTreeSet::new(),
+            late_servers: BTreeMap::new(),
+            next_access: None,
+            adapters: BTreeMap::new(),
+            services: NamedServices::default(),
         }
     }
 }
@@ -40,19 +48,29 @@ impl RequestCheck {
         for one in statement.and_nested() {
             if let Some(spec) = one.action.node_spec() {
                 self.next = spec.request_kinds();
+                self.next_access = spec.access;
             }
             one.action.prepare(&mut joined);
         }
-        for server in joined.members {
+        for service in joined.services.all() {
+            self.services.add(service);
+        }
+        for &server in &joined.members {
             if self.servers.insert(server, self.next).is_none() && self.has_client_adapters() {
-                self.late_servers.insert(server);
+                let adapters = self.clients.keys().filter_map(|client| self.adapters.get(client)).cloned().collect();
+                self.late_servers.insert(server, adapters);
             }
         }
-        for client in joined.clients {
+        for &client in &joined.clients {
             // `joinClient` mostly moves a client. Only a host can have died, and come back with an adapter.
             let kinds = self.clients.entry(client).or_insert(self.next);
             if self.next == RequestKinds::Any {
                 *kinds = self.next.max(*kinds);
+            }
+        }
+        if let Some(adapter @ Access::Adapter(_)) = &self.next_access {
+            for node in joined.members.into_iter().chain(joined.clients) {
+                self.adapters.entry(node).or_insert_with(|| adapter.clone());
             }
         }
     }
@@ -72,7 +90,7 @@ impl RequestCheck {
         let (client, server) = (statement.action.facts().joins?, statement.action.facts().needs.server?);
         let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
         let takes_nothing = self.servers.get(&server) == Some(&RequestKinds::Nothing);
-        if is_built_in && takes_nothing { Some(refuse_server(statement, server)) } else { None }
+        if is_built_in && takes_nothing { Some(refuse_server(statement, &self.services.name_of(server))) } else { None }
     }
 
     fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {
@@ -89,7 +107,7 @@ impl RequestCheck {
         if let Some(server) = needs.server
             && self.servers.get(&server).is_some_and(|kinds| *kinds < needs.requests)
         {
-            return Some(refuse_server(statement, server));
+            return Some(refuse_server(statement, &self.services.name_of(server)));
         }
         if needs.client_adapters { self.check_client_nodes(statement) } else { None }
     }
@@ -108,6 +126,19 @@ impl RequestCheck {
         (offered < RequestKinds::NodeProtocol).then(|| refuse_command(statement, offered))
     }
 
+    /// Returns the servers to which a workload is limited, if they are known before the run.
+    fn fixed_targets(&self, statement: &Statement) -> Option<Vec<NodeName>> {
+        let mut servers = Vec::new();
+        for target in statement.action.facts().limited_to? {
+            match target {
+                Target::Node(node) => servers.push(node.name),
+                Target::Named(named) => servers.extend(self.services.named(&named.name)?.servers()),
+                Target::Role(_) => return None,
+            }
+        }
+        Some(servers)
+    }
+
     fn check_client_nodes(&self, statement: &Statement) -> Option<Diagnostic> {
         if self.clients.is_empty() {
             let error = Diagnostic::new("`at=clients` needs a client node", statement.place);
@@ -120,14 +151,23 @@ impl RequestCheck {
         }
         let has_server_adapters = self.servers.values().any(|kinds| *kinds == RequestKinds::Any);
         let is_addressed = |server: &&NodeName| !has_server_adapters || self.servers[*server] == RequestKinds::Any;
-        let server = self.late_servers.iter().find(is_addressed)?;
+        let targets = self.fixed_targets(statement);
+        // A workload with targets uses only the clients that have the adapter of a target.
+        let is_affected = |server: &&NodeName| {
+            targets.as_ref().is_none_or(|targets| {
+                let mut adapters = targets.iter().filter_map(|target| self.adapters.get(target));
+                targets.contains(server)
+                    && (!has_server_adapters || adapters.any(|it| self.late_servers[*server].contains(it)))
+            })
+        };
+        let server = self.services.name_of(*self.late_servers.keys().filter(is_addressed).find(is_affected)?);
         let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), statement.place);
         let label = format!("{server} has joined after a client node");
         Some(error.label(label).help("join all servers before the first client"))
     }
 }
 
-fn refuse_server(statement: &Statement, server: NodeName) -> Diagnostic {
+fn refuse_server(statement: &Statement, server: &str) -> Diagnostic {
     Diagnostic::new(format!("{server} takes no requests"), statement.place)
         .label(format!("{server} uses TCP or UDP"))
         .help("name another server, or add `adapter=`, `gateway=`, or both `read=` and `write=` to its `run` line")

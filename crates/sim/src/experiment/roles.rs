@@ -60,6 +60,9 @@ pub fn resolve_roles(
     for role in roles {
         let leader = experiment.cluster.leader();
         let mut order = order.clone();
+        if is_about_replicas(role) {
+            order.retain(|server| experiment.settings.has_role(*server));
+        }
         if role == Role::Follower {
             // A dead or paused server follows nobody, so it is the last choice.
             order.sort_by_key(|server| !experiment.cluster.is_running(*server));
@@ -95,6 +98,11 @@ pub fn resolve_targets(
         }
     }
     Ok(nodes)
+}
+
+/// Returns whether a role has a meaning only among the replicas of one system.
+pub fn is_about_replicas(role: Role) -> bool {
+    !matches!(role, Role::All | Role::Random)
 }
 
 /// Returns all servers, in the random order of this execution of a command.

@@ -20,6 +20,7 @@ use crate::experiment::commands::concurrency::{end_operations, run_block};
 use crate::experiment::commands::load::await_service;
 use crate::experiment::commands::networks::faults_in_words;
 use crate::experiment::commands::programs::detect_leader;
+use crate::experiment::commands::stalls::check_stalled_node;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
 use crate::experiment::execution::{
     WaitEnd, await_compared_outputs, await_consoles, execute, report_held_exits, settle, wait_until,
@@ -28,7 +29,7 @@ use crate::experiment::final_gaps::report_final_gaps;
 use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
-use crate::experiment::service_check::check_service;
+use crate::experiment::service_check::{check_listed_services, check_roles, check_service};
 use crate::experiment::state::{
     DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, ServiceGoal, Settings, UnansweredOperations,
     WorkloadRun, certificate_hint,
@@ -269,8 +270,12 @@ impl Runner {
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
         let error = check_arguments(statement).or_else(|| check_join(&self.experiment, statement));
-        let Settings { server_program, services, .. } = &self.experiment.settings;
+        let Settings { server_program, services, members, role_servers, .. } = &self.experiment.settings;
         let error = error.or_else(|| check_service(statement, server_program.spec(), services));
+        let error = error
+            .or_else(|| check_stalled_node(statement, services))
+            .or_else(|| check_listed_services(statement, services));
+        let error = error.or_else(|| check_roles(statement, services, members, role_servers.is_some()));
         error.or_else(|| match self.experiment.settings.server_program {
             ServerProgram::Protocol(_) => check_command(statement, &self.experiment.settings.protocols),
             // The roles and message types of a user's own program are unknown.
@@ -588,7 +593,7 @@ impl Runner {
             RunError::System(_) => None,
         };
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = self.experiment.settings.services.with_legend(&error.to_string());
+        let error = self.experiment.settings.services.in_message(&error.to_string());
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());

@@ -1,11 +1,16 @@
-//! Checks the program of a named service: it has a network, and its placeholders name services that exist.
+//! Checks what named services require of a script: programs with a network, names that exist and mean nothing else,
+//! and roles that say which service they are about.
 
-use splitbrain_core::base::NamedServices;
-use splitbrain_script::Diagnostic;
+use std::collections::BTreeSet;
+
+use splitbrain_core::base::{NamedServices, NodeName};
+use splitbrain_script::{Diagnostic, Syntax};
 
 use crate::cluster::NodeSpec;
 use crate::experiment::command::Statement;
+use crate::experiment::commands::TABLE;
 use crate::experiment::placeholders::listed_services;
+use crate::experiment::roles::is_about_replicas;
 
 /// Returns the services that these commands start.
 pub fn named_services<'s>(statements: impl IntoIterator<Item = &'s Statement>) -> NamedServices {
@@ -23,13 +28,16 @@ pub(super) fn check_service(
     others: &NamedServices,
 ) -> Option<Diagnostic> {
     let name = statement.action.facts().service?.name;
+    if stands_in_place_of_nodes(&name) {
+        let error = Diagnostic::new(format!("`{name}` is a reserved word"), statement.place);
+        return Some(error.help("choose another name, such as `db`"));
+    }
     let Some(program) = program.filter(|program| program.network.is_some()) else {
         let error = Diagnostic::new(format!("service `{name}` needs a program that uses TCP or UDP"), statement.place);
         let help = format!("put `run \"COMMAND\" network=ip` first, or name other servers with `let {name} = s1,s2`");
         return Some(error.help(help));
     };
-    let values = program.environment.iter().map(|(_, value)| value);
-    let mut listed = program.words.iter().chain(&program.client).chain(values).flat_map(|text| listed_services(text));
+    let mut listed = program.templates().flat_map(|text| listed_services(text));
     let unknown = listed.find(|listed| *listed != name && others.named(listed).is_none())?;
     Some(unknown_service(statement, unknown, &format!("the `run` line of `{name}`")))
 }
@@ -43,6 +51,40 @@ pub(super) fn check_listed_services(statement: &Statement, services: &NamedServi
     let text = statement.canonical();
     let unknown = listed_services(&text).find(|listed| services.named(listed).is_none())?;
     Some(unknown_service(statement, unknown, "this command"))
+}
+
+/// Returns whether a command takes this word where it also takes nodes, as in `partition bridge`.
+fn stands_in_place_of_nodes(word: &str) -> bool {
+    let mut parameters = TABLE.commands().flat_map(|command| &command.parameters);
+    parameters.any(|parameter| parameter.syntax == Syntax::Groups && parameter.choices.iter().any(|it| it == word))
+}
+
+/// Refuses a command that would treat `servers` of several services as the replicas of one system. `are_limited` says
+/// whether the latest `role` has the option `of`.
+pub(super) fn check_roles(
+    statement: &Statement,
+    services: &NamedServices,
+    servers: &BTreeSet<NodeName>,
+    are_limited: bool,
+) -> Option<Diagnostic> {
+    let name = &services.all().iter().rev().max_by_key(|service| service.numbers.len())?.name;
+    if services.groups(servers.iter().copied()).len() < 2 {
+        return None;
+    }
+    statement.and_nested().find_map(|one| {
+        let facts = one.action.facts();
+        let error = |what: &str| Diagnostic::new(format!("`{what}` is ambiguous among several services"), one.place);
+        if facts.tells_leader && facts.limited_to.is_none() {
+            return Some(error("role").help(format!("name the service after it has started: `{} of={name}`", one.canonical())));
+        }
+        if are_limited { return None; }
+        let what = match one.roles.iter().find(|role| is_about_replicas(**role)) {
+            Some(role) => role.word().to_owned(),
+            None if facts.divides_servers || facts.leader_use.is_some() && facts.service.is_none() => one.canonical(),
+            None => return None,
+        };
+        Some(error(&what).help(format!("name servers such as {name}1, or put `role \"COMMAND\" of={name}` first; COMMAND must succeed only on the leader")))
+    })
 }
 
 fn unknown_service(statement: &Statement, unknown: &str, user: &str) -> Diagnostic {

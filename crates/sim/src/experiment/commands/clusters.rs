@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use splitbrain_core::base::{NamedService, NodeName, Span, limits};
+use splitbrain_core::base::{NamedService, NodeName, Span, SystemError, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
@@ -14,7 +14,7 @@ use splitbrain_script::{
     Seed, SourceSpan, arguments,
 };
 
-use crate::cluster::RunError;
+use crate::cluster::{NodeSpec, ProgramNetwork, RunError};
 use crate::experiment::beginnings::await_startup;
 use crate::experiment::command::{Command, CommandFacts, LeaderUse, Statement};
 use crate::experiment::commands::settings::ProtocolChoice;
@@ -121,9 +121,37 @@ fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), R
         spec.services.add(service);
     }
     experiment.cluster.record(ScriptEvent::ServiceNamed(service))?;
+    let mut is_cut_off = false;
+    // None of them has started yet, so they keep their links to each other.
     for server in service.servers() {
-        if experiment.cluster.isolate_new_server(server)? {
-            experiment.warn(&RunWarning::JoinsPartition(server))?;
+        is_cut_off |= experiment.cluster.isolate_new_server(server)?;
+    }
+    if is_cut_off {
+        experiment.warn(&RunWarning::ServiceJoinsPartition(service.name.clone()))?;
+    }
+    Ok(())
+}
+
+/// Refuses to start a service on a shared port that a running server has. `{id}` begins at 1 in each service.
+fn check_shared_ports(experiment: &Experiment, service: &NamedService) -> Result<(), SystemError> {
+    let Experiment { settings, cluster, .. } = experiment;
+    let port_of = |spec: Option<&NodeSpec>, server| {
+        let spec = spec.filter(|spec| spec.network == Some(ProgramNetwork::Localhost))?;
+        spec.port.as_ref()?.of(NodeName::server(settings.services.id_of(server)))
+    };
+    for (name, server) in service.members() {
+        let Some(port) = port_of(settings.server_program.spec(), server) else { continue };
+        let has_port =
+            |other: &NodeName| cluster.runs_program(*other) && port_of(cluster.spec_of(*other), *other) == Some(port);
+        if let Some(other) = experiment.servers().into_iter().find(has_port) {
+            let reason = format!(
+                "{other} has that port, and `network=localhost` shares all ports; `{{id}}` begins at 1 in each \
+                 service, so give each its own range"
+            );
+            return Err(SystemError {
+                attempt: format!("start {name} on port {port}"),
+                source: std::io::Error::other(reason),
+            });
         }
     }
     Ok(())
@@ -154,8 +182,8 @@ impl Command for Cluster {
                       a SERVICE name. With `service=db`, `db` stands for these servers and `db2` for the second, in \
                       commands and as hostnames. On db2, `{name}` is db2, `{id}` is 2, and `{servers:PATTERN}` lists \
                       only db. `{db:PATTERN}` lists db on any node. Nodes are numbered after all earlier ones, so db2 \
-                      may also be s4, which is its name in traces, in directories and for `hostname`. Roles such as \
-                      `majority` choose among the servers of all services.",
+                      may also be s4, which is its name in traces. With `network=localhost`, each service needs its \
+                      own range of ports. `role` chooses the service for roles such as `leader` and `majority`.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -168,6 +196,7 @@ impl Command for Cluster {
         }
         experiment.begin()?;
         if let Some(service) = self.named_service() {
+            check_shared_ports(experiment, &service)?;
             announce(experiment, &service)?;
         } else {
             experiment.settings.protocol_options = ProtocolOptions {

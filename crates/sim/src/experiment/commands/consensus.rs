@@ -93,7 +93,7 @@ impl Command for PrintLeader {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let leader = experiment.cluster.leader().map_or_else(|| "none".to_owned(), |leader| leader.to_string());
-        experiment.print(&leader)
+        experiment.print(&experiment.settings.services.rename(&leader))
     }
 
     fn facts(&self) -> CommandFacts<'_> {

@@ -112,7 +112,10 @@ impl Command for Crash {
                 if let Some(crash) = at_call {
                     note_missed_call(experiment, crash)?;
                 }
-                if experiment.cluster.has_program_disk(server) && experiment.cluster.disk_calls(server) == 0 {
+                if experiment.cluster.has_program_disk(server)
+                    && experiment.cluster.disk_calls(server) == 0
+                    && !is_stateless(experiment, server)
+                {
                     experiment.warn(&RunWarning::NoDiskCalls(server))?;
                 }
                 experiment.cluster.die(server, Death::Crashed)?;
@@ -191,4 +194,10 @@ fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers:
         }
     }
     Ok(())
+}
+
+/// Returns whether a server belongs to a named service whose `run` line gives it no data directory.
+fn is_stateless(experiment: &Experiment, server: NodeName) -> bool {
+    let Some(spec) = experiment.cluster.spec_of(server) else { return false };
+    experiment.settings.services.of(server).is_some() && !spec.templates().any(|text| text.contains("{data}"))
 }

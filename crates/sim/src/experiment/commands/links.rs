@@ -250,7 +250,8 @@ fn print_broken_links(experiment: &mut Experiment, node: NodeName, margin: &str)
             (true, false) => CutDirection::Outgoing,
             (false, true) => CutDirection::Incoming,
         };
-        experiment.print(&format!("{margin}{}", printed::cut_link(node, other, broken)))?;
+        let line = format!("{margin}{}", printed::cut_link(node, other, broken));
+        experiment.print(&experiment.settings.services.rename(&line))?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Choice, Choices, CommandInfo, Grouping, Groups, Target, arguments};
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, CommandFacts, Statement};
 use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 use crate::network::Partition;
@@ -60,7 +60,8 @@ impl Command for PartitionNodes {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
-        let servers: Vec<_> = experiment.cluster.node_names().into_iter().filter(|node| node.is_server()).collect();
+        let mut servers = experiment.cluster.node_names();
+        servers.retain(|node| node.is_server() && experiment.settings.has_role(*node));
         if servers.is_empty() {
             return experiment.refuse(&RunWarning::PartitionWithoutServers);
         }
@@ -74,6 +75,10 @@ impl Command for PartitionNodes {
             return experiment.refuse_fault(fault_id, &RunWarning::PartitionCutsNothing);
         }
         Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { divides_servers: matches!(self.groups, Grouping::Shape(_)), ..CommandFacts::default() }
     }
 }
 

@@ -7,7 +7,7 @@ use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_logs::last_output;
 use splitbrain_script::{
-    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
+    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, Servers, SourceSpan, Target, arguments,
 };
 
 use crate::cluster::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
@@ -176,8 +176,8 @@ impl Command for PrintLog {
 }
 
 arguments! {
-    /// `role "COMMAND"`
-    pub struct FindLeader { command: CommandLine }
+    /// `role "COMMAND" [of=SERVERS]`
+    pub struct FindLeader { command: CommandLine, servers: Option<Servers> => key_and_name("of", "SERVERS") }
 }
 
 impl Command for FindLeader {
@@ -187,13 +187,17 @@ impl Command for FindLeader {
             summary: "Set the command that detects the leader among `network=ip` servers.",
             details: "Whenever the script refers to the leader, COMMAND runs on each running server. COMMAND must exit \
                       with code 0 on the leader and with a nonzero code on the other servers. Placeholders such as \
-                      `{name}` and `{address}` refer to the server, as in `run`.",
+                      `{name}` and `{address}` refer to the server, as in `run`.\n\n\
+                      `of=db` limits COMMAND, the predefined partitions, and all roles except `all` and `random` to \
+                      these servers, until the next `role`. A script with several services needs it for these.",
             example: "role \"sh -c 'redis-cli role | grep -q master'\"",
             ..CommandInfo::default()
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
+        experiment.settings.role_servers = self.servers.as_deref().map(resolve).transpose()?;
         experiment.settings.leader_command = Some(self.command.clone());
         Ok(())
     }
@@ -203,7 +207,13 @@ impl Command for FindLeader {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NETWORK, tells_leader: true, ..CommandFacts::default() }
+        CommandFacts {
+            needs: NodeNeeds::NETWORK,
+            tells_leader: true,
+            limited_to: self.servers.as_deref(),
+            needs_own_line: self.servers.is_some().then_some("of="),
+            ..CommandFacts::default()
+        }
     }
 }
 
@@ -212,6 +222,13 @@ impl Command for FindLeader {
 pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(command) = experiment.settings.leader_command.clone() else { return Ok(()) };
     for server in experiment.servers() {
+        if !experiment.settings.has_role(server) {
+            // An earlier `role` may have found the leader of another service.
+            if experiment.cluster.reported_status(server).role == Some(ServerRole::Leader) {
+                experiment.cluster.note_role(server, ServerRole::Follower);
+            }
+            continue;
+        }
         if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
             continue;
         }

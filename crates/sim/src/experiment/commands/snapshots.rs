@@ -17,7 +17,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::base::{NamedServices, NodeName, counted};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::wire::printed;
@@ -85,7 +85,7 @@ impl Command for Snapshot {
         };
         servers.sort_unstable();
         let text = if let Some(command) = &self.command {
-            let mut text = SnapshotText::default();
+            let mut text = SnapshotText::new(experiment);
             text.add(SnapshotPart::Output, "line", dump_all(experiment, statement, &servers, command)?, Vec::clone);
             text
         } else {
@@ -212,7 +212,7 @@ fn snapshot_of(
     servers: &[NodeName],
     parts: impl IntoIterator<Item = SnapshotPart>,
 ) -> Result<SnapshotText, RunError> {
-    let mut text = SnapshotText::default();
+    let mut text = SnapshotText::new(experiment);
     for part in parts {
         match part {
             SnapshotPart::Chain | SnapshotPart::Hashes => {
@@ -273,6 +273,7 @@ fn keys_in_words(store: &StoreEntries) -> Vec<String> {
 /// A snapshot that is being written.
 #[derive(Debug, Default)]
 struct SnapshotText {
+    services: NamedServices,
     lines: Vec<String>,
     /// Whether a server has shown its store or its chain, even an empty one.
     has_state: bool,
@@ -281,6 +282,10 @@ struct SnapshotText {
 }
 
 impl SnapshotText {
+    fn new(experiment: &Experiment) -> Self {
+        Self { services: experiment.settings.services.clone(), ..Self::default() }
+    }
+
     /// Adds a part of each server's state. A line describes one `unit`, such as a key. Returns the states that could be
     /// read, each with the servers that hold it.
     fn add<T: PartialEq>(
@@ -292,6 +297,7 @@ impl SnapshotText {
     ) -> Vec<(Vec<NodeName>, T)> {
         let mut shown = Vec::new();
         for (servers, held) in group_equal(inspected) {
+            let names = self.services.rename(&names(&servers));
             match held {
                 Inspected::Shown(held) => {
                     self.has_state |= part != SnapshotPart::Output;
@@ -300,12 +306,12 @@ impl SnapshotText {
                         0 => format!("empty {}", part.word()),
                         count => format!("{} of {}", part.word(), counted(count as u64, unit)),
                     };
-                    self.lines.push(format!("{}: {what}", names(&servers)));
+                    self.lines.push(format!("{names}: {what}"));
                     self.lines
                         .extend(lines.into_iter().map(|line| if line.is_empty() { line } else { format!("  {line}") }));
                     shown.push((servers, held));
                 }
-                Inspected::NotShown => self.lines.push(format!("{}: no {} is shown", names(&servers), part.word())),
+                Inspected::NotShown => self.lines.push(format!("{names}: no {} is shown", part.word())),
                 Inspected::Paused => self.absent.extend(servers.into_iter().map(|server| (server, "paused"))),
                 Inspected::Dead => self.absent.extend(servers.into_iter().map(|server| (server, "dead"))),
             }
@@ -317,7 +323,9 @@ impl SnapshotText {
     /// forge lines.
     fn into_text(mut self) -> String {
         let absent = group_equal(self.absent.into_iter().collect());
-        self.lines.extend(absent.into_iter().map(|(servers, why)| format!("{}: {why}", names(&servers))));
+        for (servers, why) in absent {
+            self.lines.push(format!("{}: {why}", self.services.rename(&names(&servers))));
+        }
         self.lines.iter().map(|line| format!("{}\n", printed::on_one_line(line))).collect()
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NamedServices, NodeName, Span, Time, limits};
 use splitbrain_core::fault::{STALLED_SYSCALLS, SYSCALL_PREFIX, StallCommand, ThreadPlan};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, Number, SourceSpan, Text, arguments,
 };
@@ -57,9 +57,9 @@ arguments! {
 }
 
 impl StallThread {
-    fn stall_command(&self) -> Option<StallCommand> {
+    fn stall_command(&self, services: &NamedServices) -> Option<StallCommand> {
         Some(StallCommand {
-            node: self.node()?,
+            node: self.node(services)?,
             after: Time(self.start.unwrap_or_default().0),
             place: self.canonical_place(),
             hit: self.n.unwrap_or(1),
@@ -70,7 +70,10 @@ impl StallThread {
     }
 
     /// The node has not joined yet, so the parser cannot look it up, and a bare number would be ambiguous.
-    fn node(&self) -> Option<NodeName> {
+    fn node(&self, services: &NamedServices) -> Option<NodeName> {
+        if let [member] = services.resolve(&self.node)[..] {
+            return Some(member);
+        }
         if self.node.starts_with(['s', 'c', 'n']) { self.node.parse().ok() } else { None }
     }
 
@@ -104,7 +107,14 @@ impl Command for StallThread {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let command = self.stall_command().expect("the arguments have been checked");
+        let Some(command) = self.stall_command(&experiment.settings.services) else {
+            // A search may run only the lines before the node's service starts.
+            return experiment.report_gap(Gap::new(
+                GapKind::NoEffect,
+                Impact::Undecided,
+                format!("{} never starts", self.node),
+            ));
+        };
         let has_joined = experiment.cluster.node_names().contains(&command.node);
         match experiment.settings.server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
             Some(plan) if !has_joined => {
@@ -120,9 +130,6 @@ impl Command for StallThread {
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let error = |text: String, help: &str| Some(Diagnostic::new(text, place).label("in this command").help(help));
-        if self.node().is_none() {
-            return error(format!("`{}` is not the name of a node", self.node), "write a name such as s1, n0 or c1");
-        }
         if self.time == Span(0) {
             return error("a stall cannot last 0s".to_owned(), "use 1us to let all other runnable threads go first");
         }
@@ -141,13 +148,24 @@ impl Command for StallThread {
 
 const WHERE_TO_PUT: &str = "put it after a `run` with `threads=scripted`, and before its node starts";
 
+/// Refuses a `stall` that does not name one node.
+pub fn check_stalled_node(statement: &Statement, services: &NamedServices) -> Option<Diagnostic> {
+    let stall = statement.action.downcast::<StallThread>().filter(|stall| stall.node(services).is_none())?;
+    let service = services.named(&stall.node).or(services.all().first());
+    let examples = service.map_or_else(|| "s1, n0".to_owned(), |service| format!("s1, {}1", service.name));
+    let error = Diagnostic::new(format!("`{}` is not the name of a node", stall.node), statement.place);
+    Some(error.label("in this command").help(format!("write a name such as {examples} or c1")))
+}
+
 /// Returns the first `stall` that no supervisor would get.
-pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
+pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Option<Diagnostic> {
     let (mut joined, mut has_plan, mut has_client_hosts) = (Settings::default(), false, false);
     // The first stall of each node that has not joined yet.
     let (mut waiting, mut named, mut commands) =
         (Vec::<(NodeName, SourceSpan)>::new(), BTreeSet::new(), BTreeSet::new());
-    let error = |text: String, place| Some(Diagnostic::new(text, place).label("in this command").help(WHERE_TO_PUT));
+    let error = |text: String, place| {
+        Some(Diagnostic::new(services.rename(&text), place).label("in this command").help(WHERE_TO_PUT))
+    };
     for statement in statements {
         statement.action.prepare(&mut joined);
         let has_joined = |node: &NodeName| joined.members.contains(node) || joined.clients.contains(node);
@@ -158,7 +176,8 @@ pub fn check_stalls(statements: &[Statement]) -> Option<Diagnostic> {
             }
             (has_plan, has_client_hosts) = (spec.options.threads.is_some(), spec.network.is_some());
         }
-        let Some(command) = statement.action.downcast().and_then(StallThread::stall_command) else { continue };
+        let stall = statement.action.downcast::<StallThread>();
+        let Some(command) = stall.and_then(|stall| stall.stall_command(services)) else { continue };
         let (node, is_new) = (command.node, commands.insert(command));
         if !has_plan {
             return error("`stall` requires the option `threads` of `run`".to_owned(), statement.place);

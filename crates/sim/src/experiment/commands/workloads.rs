@@ -226,6 +226,7 @@ impl Command for BeginWorkload {
         let is_key_value = matches!(self.name.name, "lin-kv" | "durable" | "register") && !client_adapters;
         let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
         CommandFacts {
+            limited_to: self.servers.as_deref(),
             workload_time: Some(self.time.unwrap_or(TIME)),
             may_lack_evidence: true,
             needs: NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters },

@@ -60,13 +60,13 @@ impl Experiment {
     /// Reports a gap, by default at the current command.
     pub fn report_gap(&mut self, mut gap: Gap) -> Result<(), RunError> {
         gap.line = gap.line.or(self.current().map(|(line, _)| *line));
-        gap.message = self.settings.services.with_legend(&gap.message);
         self.report_gaps([gap])
     }
 
     /// Reports gaps that do not belong to the current command.
     pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
-        for gap in gaps {
+        for mut gap in gaps {
+            gap.message = self.settings.services.in_message(&gap.message);
             if gap.impact == Impact::LaterChecks {
                 if self.gaps.pending.len() < MAX_GAPS {
                     self.gaps.pending.push((gap, self.gaps.earlier_checks));

@@ -304,12 +304,18 @@ impl Experiment {
             return self.fail_as_expected(&frozen);
         }
         let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
-        let text = &self.settings.services.with_legend(&(text + &hints));
+        let services = &self.settings.services;
+        // Only the evidence of a command can be a program's output without any mark.
+        let named =
+            |text: &str| if kind == FailureKind::Command { services.in_message(text) } else { services.rename(text) };
+        let text = &(named(&text) + &services.rename(&hints));
+        let shown = problems.iter().take(Problem::MAX_SHOWN);
+        let shown: Vec<_> = shown.map(|problem| Problem { text: named(&problem.text), ..problem.clone() }).collect();
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
         let (check, first) = (check.to_owned(), first.to_owned());
-        let summary = problems.first().and_then(|problem| problem.summary.clone());
+        let summary = problems.first().and_then(|problem| problem.summary.as_deref()).map(named);
         let identifier = identifier_of(&frozen);
         let finding = ScriptFinding {
             check,
@@ -323,12 +329,7 @@ impl Experiment {
             summary,
         };
         self.reports.findings.push(finding);
-        self.cluster.record(ScriptEvent::Finding {
-            line,
-            text,
-            kind: &kind,
-            problems: &problems[..problems.len().min(Problem::MAX_SHOWN)],
-        })?;
+        self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: &shown })?;
         self.print_origin(line)
     }
 
@@ -343,7 +344,7 @@ impl Experiment {
     /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
     pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
         self.note_failure();
-        for line in self.settings.services.with_legend(text).lines() {
+        for line in self.settings.services.in_message(text).lines() {
             self.transcribe(line)?;
         }
         Ok(())

@@ -29,6 +29,8 @@ pub struct Settings {
     pub protocol_options: ProtocolOptions,
     /// The command of `role`, for programs that use TCP or UDP. It exits with 0 at the server that leads.
     pub leader_command: Option<Vec<String>>,
+    /// The option `of` of `role`: the servers that have a leader and a majority.
+    pub role_servers: Option<Vec<NodeName>>,
     /// The servers that the script joins. At the prompt, those of later commands are not known yet.
     pub members: BTreeSet<NodeName>,
     /// The clients that the script joins. At the prompt, those of later commands are not known yet.
@@ -54,6 +56,11 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Returns whether a server can be the leader, a follower, or part of a majority.
+    pub fn has_role(&self, server: NodeName) -> bool {
+        self.role_servers.as_ref().is_none_or(|servers| servers.contains(&server))
+    }
+
     /// Returns the default settings, with the seed and the protocol of the command line.
     pub fn new(seed: Option<u64>, protocol: Option<&'static Protocol>) -> Self {
         let first = protocol.unwrap_or(&PROTOCOLS[0]);
