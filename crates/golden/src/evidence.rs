@@ -91,7 +91,7 @@ pub enum MissingPage {
 pub(super) fn ends_of_logs(record: &Path, stderr: &str) -> String {
     let logs = node_logs(record).into_iter().filter(|(node, _)| node.is_server()).map(|(server, log)| {
         let lines = last_lines(&log, 0);
-        (server, lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
+        (splitbrain_record::name_in_record(record, server), lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
     });
     let is_new = |lines: &[String]| !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
     let logs: Vec<_> = logs.filter(|(_, lines)| is_new(lines)).collect();

@@ -210,6 +210,14 @@ pub fn node_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
     node_folders(record).into_iter().flatten().filter_map(log).collect()
 }
 
+/// Returns the name of a node within its service, which a link in the record shows, or else its own.
+#[must_use]
+pub fn name_in_record(record: &Path, node: NodeName) -> String {
+    let (nodes, own) = (record.join(NODES), node.to_string());
+    let is_link = |name: &String| fs::read_link(nodes.join(name)).is_ok_and(|target| target == Path::new(&own));
+    entries(&nodes).into_iter().flatten().find(is_link).unwrap_or(own)
+}
+
 /// Returns the path of a node's log in a record.
 #[must_use]
 pub fn node_log(record: &Path, node: NodeName) -> PathBuf {
