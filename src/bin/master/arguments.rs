@@ -78,7 +78,10 @@ pub enum MasterCommand {
   master schema > splitbrain.schema.json
 
 Then start a script in scripts/ with this comment:
-  # yaml-language-server: $schema=../splitbrain.schema.json")]
+  # yaml-language-server: $schema=../splitbrain.schema.json
+
+If the editor takes a server's name for a misspelled command, write:
+  - at: {console: NAME, line: TEXT}")]
     Schema,
     /// Run scripts and compare their output with the expected output saved in golden files. With --accept, update the
     /// golden files.

@@ -1,8 +1,8 @@
 //! Generates a JSON Schema for scripts in YAML from the command table.
 //!
 //! The schema checks the structure, the names of commands and their keys. Deliberately missing: the words within a
-//! string or list of arguments, which only the parser can check. In a script with `let`, a misspelled command with a
-//! string cannot be told from `- NAME: LINE`.
+//! string or list of arguments, which only the parser can check. A schema cannot look up the names that a script
+//! defines. So with `let`, a service or `include`, any key passes as `- NAME: LINE`, unless it is a typo of a command.
 
 use serde_json::{Map, Value, json};
 
@@ -21,6 +21,8 @@ const WORDS: [&str; 4] = ["string", "number", "boolean", "array"];
 const NAME_PATTERN: &str = "^[A-Za-z][A-Za-z0-9_]*$";
 /// The suffix of the definitions for scripts that name servers.
 const WITH_NAMES: &str = "-with-names";
+/// Shorter commands resemble too many names.
+const MIN_MISTYPED_BYTES: usize = 3;
 
 /// Returns the schema, in draft 7, which editors support best.
 #[must_use]
@@ -28,15 +30,17 @@ pub fn schema<A>(table: &Table<A>) -> Value {
     let [cluster, network, steps] = SECTIONS;
     let [_, _, body] = REPEAT_KEYS;
     let has = |key: &str, value: Value| json!({"type": "object", "required": [key], "properties": {key: value}});
-    let with_let = || reference("steps-with-let");
-    let service = json!({"anyOf": [has("service", json!({})), {"type": "string", "pattern": "service="}]});
+    let naming_steps = || reference("naming-steps");
+    let option = containing("service=");
+    let service = json!({"anyOf": [has("service", json!({})), option, {"type": "array", "contains": option}]});
     let naming = [
         has("let", json!({})),
+        has(INCLUDE, json!({})),
         has(cluster, service),
-        has(Phase::BLOCK, with_let()),
-        has(REPEAT, has(body, with_let())),
+        has(Phase::BLOCK, naming_steps()),
+        has(REPEAT, has(body, naming_steps())),
     ];
-    let mut definitions = json!({"steps-with-let": {"type": "array", "contains": {"anyOf": naming}}});
+    let mut definitions = json!({"naming-steps": {"type": "array", "contains": {"anyOf": naming}}});
     define_steps(table, "", &mut definitions);
     define_steps(table, WITH_NAMES, &mut definitions);
     let command = |name: &str| reference(&format!("command/properties/{name}"));
@@ -46,7 +50,7 @@ pub fn schema<A>(table: &Table<A>) -> Value {
         "type": "object",
         "properties": {PARAM: command(PARAM), cluster: command(cluster), network: step_list(""), steps: step_list(WITH_NAMES)},
         "additionalProperties": false,
-        "if": {"not": has(steps, with_let())},
+        "if": {"not": has(steps, naming_steps())},
         "then": {"properties": {steps: step_list("")}},
         "definitions": definitions,
     })
@@ -71,7 +75,7 @@ fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
     let (consoles, command) = (format!("^{node}(,{node})*$|[$]"), format!("command{suffix}"));
     let other_keys = if suffix == WITH_NAMES { json!({"type": SCALAR}) } else { json!(false) };
     definitions[format!("step{suffix}")] = json!({"anyOf": [reference(&command), {"enum": bare}, containing("[$]")]});
-    definitions[command] = json!({
+    definitions[&command] = json!({
         "type": "object",
         "minProperties": 1,
         "maxProperties": 1,
@@ -79,6 +83,28 @@ fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
         "patternProperties": {consoles: {"type": SCALAR}},
         "additionalProperties": other_keys,
     });
+    if suffix == WITH_NAMES {
+        let names: Vec<_> = commands.keys().collect();
+        let typos: Vec<_> =
+            names.iter().filter(|name| name.len() >= MIN_MISTYPED_BYTES).map(|name| typos(name)).collect();
+        let typo = containing(&format!("^({})$", typos.join("|")));
+        definitions[&command]["propertyNames"] = json!({"anyOf": [{"enum": names}, {"not": typo}]});
+    }
+}
+
+/// Returns a pattern for the words that are one edit away from a name. They keep its first letter: typos rarely change
+/// it, and `old` is no typo of `hold`.
+fn typos(name: &str) -> String {
+    let (first, rest) = name.split_at(1);
+    let mut edits = vec![format!("{rest}.")];
+    for at in 0..rest.len() {
+        let (before, letter, after) = (&rest[..at], &rest[at..=at], &rest[at + 1..]);
+        edits.push(format!("{before}.?{letter}?{after}"));
+        if let Some((next, after)) = after.split_at_checked(1) {
+            edits.push(format!("{before}{next}{letter}{after}"));
+        }
+    }
+    format!("[{first}{}]({})", first.to_uppercase(), edits.join("|"))
 }
 
 /// Returns the schema of the value after a command's name.
