@@ -116,6 +116,22 @@ fn the_default_of_one_included_file_does_not_replace_that_of_another() {
 }
 
 #[test]
+fn yaml_knows_the_names_from_other_files() {
+    let folder = Folder::with(&[
+        ("setup", "cluster servers=2 clients=1\nlet old = s1\nput c1 a 1\n"),
+        ("uses", "steps: [old: print kv, kill: [s2, old], expect: not alive all]"),
+        ("a", "steps: [include: setup, old: print kv, include: uses]"),
+        ("early", "steps: [old: print kv, include: setup]"),
+        ("db", "run \"serve\" network=ip\ncluster service=db servers=2\n"),
+        ("b", "steps: [include: db, db2: hello, crash: [db1, db2]]"),
+    ]);
+    let said = master(&folder, "a");
+    assert_eq!((said.code, said.out.matches("a:1").count()), (0, 2), "{said:?}");
+    assert_eq!(master(&folder, "early").code, 2);
+    assert_eq!(master(&folder, "fmt --to lines b").out, "include db\ndb2: hello\ncrash db1,db2\n");
+}
+
+#[test]
 fn formatting_keeps_a_shebang() {
     let folder = Folder::with(&[("a", "#!/usr/bin/env master\nwait 1s\n")]);
     assert_eq!(master(&folder, "fmt --check a").code, 0);

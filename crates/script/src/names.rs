@@ -15,7 +15,9 @@ use splitbrain_core::base::{NamedService, NamedServices, NodeKind, NodeName};
 
 use crate::consoles::{Consoles, LineReader};
 use crate::nearest::nearest;
-use crate::reference::{NamedServers, NodeReference, Numbering, Role, ServiceStart, SourceSpan, Target};
+use crate::reference::{
+    NamedServers, NodeReference, Numbering, Role, ServiceStart, SourceSpan, Target, looks_like_a_name,
+};
 
 /// The most nodes that a help lists.
 const IDS_LISTED: usize = 10;
@@ -80,7 +82,25 @@ pub(super) fn names_nodes(text: &str) -> bool {
     text.split(',').all(|word| NodeId::of(word).is_some() || Role::of(word).is_some())
 }
 
+/// Returns the name that a line gives to servers, or tries to: `let old = leader`, `let old leader`, `old = leader`.
+pub(super) fn name_given_by(line: &str) -> Option<&str> {
+    let mut words = line.split_whitespace();
+    let name = match (words.next()?, words.next()?) {
+        ("let", word) => word.split(['=', ':']).next()?,
+        (word, "=") => word,
+        _ => return None,
+    };
+    looks_like_a_name(name).then_some(name)
+}
+
 impl KnownNames {
+    /// Defines the name of a `let` that has errors, so that its uses have none.
+    pub(super) fn note_attempted_name(&mut self, line: &str) {
+        if let Some(name) = name_given_by(line) {
+            self.servers.entry(name.to_owned()).or_insert(NamedServers { name: name.to_owned(), is_single: true });
+        }
+    }
+
     /// Defines the names of a service and of its members.
     pub(super) fn note_service(&mut self, service: &NamedService) {
         let members = service.members().map(|(name, _)| (name, true));

@@ -12,7 +12,7 @@ mod order;
 mod parsed_lines;
 mod typed_lines;
 
-use std::collections::TryReserveError;
+use std::collections::{BTreeSet, TryReserveError};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -244,7 +244,7 @@ impl<A> LineParser<A> {
 
     /// Parses a script in YAML. Also returns its comments and blank lines, by line.
     fn read_document(&mut self, source: &Source) -> (Vec<Statement<A>>, LineRemarks) {
-        let (steps, remarks) = yaml::read(self.table, &source.text, &mut self.diagnostics);
+        let (steps, remarks) = yaml::read(self.table, &source.text, &BTreeSet::new(), &mut self.diagnostics);
         let mut statements = Vec::new();
         for step in &steps {
             if step.is_refused {
@@ -284,6 +284,9 @@ impl<A> LineParser<A> {
         let statement = self.read_from(line, command_name(line.text, 0)?, None);
         self.explain_guess(line, before);
         self.explain_second_command(line, before);
+        if statement.is_none() {
+            self.known.note_attempted_name(line.text);
+        }
         statement
     }
 

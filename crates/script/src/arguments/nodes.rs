@@ -228,7 +228,7 @@ impl<'r> ArgumentReader<'r> {
             None if word.range.end < self.behind_name => {
                 self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1")
             }
-            None if self.known.servers.contains_key(word.text) => {
+            None if self.known.servers.contains_key(word.text) || Role::of(word.text).is_some() => {
                 self.refuse(word, "is only known at run time", "this argument needs a fixed node, such as s1 or c1")
             }
             None => self.refuse(word, "is not a node ID such as 1, s1 or c1", what_an_id_is(word.text)),

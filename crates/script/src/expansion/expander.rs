@@ -32,6 +32,15 @@ const MAX_TEMPLATE_BYTES: usize = limits::YAML_BYTES;
 /// The errors that end an expansion, because later lines would only have errors that follow from them.
 type Expanded<T = ()> = Result<T, Vec<Diagnostic>>;
 
+/// What a failed attempt has found out about how to read the files.
+#[derive(Clone, Default)]
+struct ReadingHints {
+    /// The lines in which look-alikes are replaced, by file name and number.
+    retyped: BTreeSet<(String, usize)>,
+    /// The names for servers, from all files.
+    server_names: BTreeSet<String>,
+}
+
 /// The state of an expansion, and its result.
 pub(super) struct Expander<A: 'static> {
     pub parser: LineParser<A>,
@@ -53,8 +62,7 @@ pub(super) struct Expander<A: 'static> {
     open_files: Vec<PathBuf>,
     /// The items whose errors were reported, by file name and index.
     reported: BTreeSet<(String, usize)>,
-    /// The lines in which look-alikes are replaced, by file name and number.
-    retyped: BTreeSet<(String, usize)>,
+    hints: ReadingHints,
     lines: usize,
     bytes: usize,
 }
@@ -62,10 +70,17 @@ pub(super) struct Expander<A: 'static> {
 impl<A> Expander<A> {
     /// Expands a script. If lines with look-alikes of spaces or quotes have errors, tries again without those.
     pub fn run(table: &'static Table<A>, source: &Source) -> Self {
-        let first = Self::attempt(table, source, BTreeSet::new());
+        let mut first = Self::attempt(table, source, ReadingHints::default());
+        // The form of a YAML step depends on names, but a file is converted to lines before others define theirs.
+        let has_yaml = first.files.values().chain([&first.main]).any(|file| file.is_yaml());
+        if has_yaml && first.parser.diagnostics.count() > 0 && !first.parser.known.servers.is_empty() {
+            let server_names = first.parser.known.servers.keys().cloned().collect();
+            first = Self::attempt(table, source, ReadingHints { server_names, ..ReadingHints::default() });
+        }
         match first.result() {
             Err(report) if report.lines.values().any(|line| first_disguised(line).is_some()) => {
-                let second = Self::attempt(table, source, report.written.into_values().collect());
+                let retyped = report.written.into_values().collect();
+                let second = Self::attempt(table, source, ReadingHints { retyped, ..first.hints.clone() });
                 if second.result().is_ok() { second } else { first }
             }
             Ok(()) | Err(_) => first,
@@ -83,8 +98,8 @@ impl<A> Expander<A> {
         Err(self.origins.report(&self.main, errors))
     }
 
-    fn attempt(table: &'static Table<A>, source: &Source, retyped: BTreeSet<(String, usize)>) -> Self {
-        let (main, errors) = read_template(table, source, &retyped);
+    fn attempt(table: &'static Table<A>, source: &Source, hints: ReadingHints) -> Self {
+        let (main, errors) = read_template(table, source, &hints);
         let frame = ExpansionFrame { file: Rc::clone(&main), include: None, context: "".into(), depth: 0 };
         let mut expander = Self {
             parser: LineParser::new(table),
@@ -100,7 +115,7 @@ impl<A> Expander<A> {
             files: BTreeMap::new(),
             open_files: fs::canonicalize(&source.name).into_iter().collect(),
             reported: BTreeSet::new(),
-            retyped,
+            hints,
             lines: 0,
             bytes: 0,
         };
@@ -325,7 +340,7 @@ impl<A> Expander<A> {
             None => {
                 let source = read_file(&path).map_err(unreadable)?;
                 self.bytes += source.text.len();
-                read_template(self.parser.table, &source, &self.retyped)
+                read_template(self.parser.table, &source, &self.hints)
             }
         };
         self.files.insert(path, Rc::clone(&file));
@@ -369,21 +384,17 @@ fn refuse(message: impl Into<String>, place: SourceSpan, help: impl Into<String>
     Err(vec![Diagnostic::new(message, place).help(help)])
 }
 
-fn read_template<A>(
-    table: &Table<A>,
-    source: &Source,
-    retyped: &BTreeSet<(String, usize)>,
-) -> (Rc<Template>, Vec<Diagnostic>) {
+fn read_template<A>(table: &Table<A>, source: &Source, hints: &ReadingHints) -> (Rc<Template>, Vec<Diagnostic>) {
     let mut errors = Diagnostics::default();
     let source = if source.text.len() > MAX_TEMPLATE_BYTES {
         let message = format!("with `param`, `repeat` or `include`, a file is limited to {MAX_TEMPLATE_BYTES} bytes");
         errors.add(|| Diagnostic::new(message, FIRST_LINE));
         Source::empty(&source.name)
     } else {
-        let typed = source.as_typed(|line| retyped.contains(&(source.name.clone(), line)));
+        let typed = source.as_typed(|line| hints.retyped.contains(&(source.name.clone(), line)));
         typed.map_or_else(|| source.clone(), |(typed, _)| typed)
     };
-    (Rc::new(Template::read(table, source, &mut errors)), errors.into_kept())
+    (Rc::new(Template::read(table, source, &hints.server_names, &mut errors)), errors.into_kept())
 }
 
 fn read_file(path: &Path) -> io::Result<Source> {

@@ -1,5 +1,6 @@
 //! One file as its author wrote it: directives, and lines that are not parsed yet.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::assignment::check_value;
@@ -67,25 +68,36 @@ fn first_word(line: &str) -> &str {
 
 /// Returns whether a script has a directive. One that has none is parsed in less time and memory.
 pub(crate) fn has_directives<A>(table: &Table<A>, source: &Source) -> bool {
-    if !NAMES.iter().any(|name| source.text.contains(name)) {
+    let has_values = source.text.contains('$');
+    if !has_values && !NAMES.iter().any(|name| source.text.contains(name)) {
         return false;
     }
-    let is_directive = |line: &str| NAMES.contains(&first_word(line));
+    // After a guess such as `params`, each `$name` would be another error. An expansion reports only the guess.
+    let is_guess = |word: &str| {
+        has_values && !word.ends_with(':') && table.find(word).is_none() && meant_directive(word, "", false).is_some()
+    };
+    let is_directive = |line: &str| NAMES.contains(&first_word(line)) || is_guess(first_word(line));
     match source.notation {
         Notation::Lines => {
             source.lines().take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
         }
-        Notation::Yaml => {
-            yaml::read(table, &source.text, &mut Diagnostics::default()).0.iter().any(|line| is_directive(&line.text))
-        }
+        Notation::Yaml => yaml::read(table, &source.text, &BTreeSet::new(), &mut Diagnostics::default())
+            .0
+            .iter()
+            .any(|line| is_directive(&line.text)),
     }
 }
 
 impl Template {
-    pub fn read<A>(table: &Table<A>, source: Source, errors: &mut Diagnostics) -> Self {
+    pub fn read<A>(
+        table: &Table<A>,
+        source: Source,
+        server_names: &BTreeSet<String>,
+        errors: &mut Diagnostics,
+    ) -> Self {
         let (lines, remarks) = match source.notation {
             Notation::Lines => split_lines(table, &source),
-            Notation::Yaml => yaml::read(table, &source.text, errors),
+            Notation::Yaml => yaml::read(table, &source.text, server_names, errors),
         };
         let mut template = Self { source, lines: Vec::new(), remarks };
         for line in lines {

@@ -135,6 +135,7 @@ fn rephrased(words: &[&str]) -> Vec<String> {
         ["put", client, key, value, ..] if value.starts_with(['{', '[']) => {
             vec![line(&format!("{client}: put {key}"), &words[3..])]
         }
+        ["let", name, servers] => vec![format!("let {} = {servers}", name.trim_end_matches(':'))],
         [_, "=", _] => vec![line("let", words)],
         _ => Vec::new(),
     }

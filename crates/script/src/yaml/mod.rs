@@ -26,6 +26,8 @@ mod schema;
 mod steps;
 mod syntax_errors;
 
+use std::collections::BTreeSet;
+
 use splitbrain_core::base::limits;
 
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -38,13 +40,19 @@ pub(super) use print::{list, print, step};
 pub use schema::schema;
 
 /// Converts a script in YAML to lines, one for each step. Also returns its comments and blank lines, by line.
-pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostics) -> (Vec<MappedLine>, LineRemarks) {
+/// `server_names` are the names for servers that the text itself does not show.
+pub(super) fn read<A>(
+    table: &Table<A>,
+    text: &str,
+    server_names: &BTreeSet<String>,
+    diagnostics: &mut Diagnostics,
+) -> (Vec<MappedLine>, LineRemarks) {
     if text.len() > limits::YAML_BYTES {
         diagnostics.add(|| too_long(text));
         return (Vec::new(), LineRemarks::new());
     }
     let (root, mut remarks) = document::read(text, diagnostics);
-    let steps = root.map(|root| steps::in_lines(table, &root, diagnostics)).unwrap_or_default();
+    let steps = root.map(|root| steps::in_lines(table, &root, server_names, diagnostics)).unwrap_or_default();
     // Spaces at the end of the text are removed first, since they are no blank line.
     let lines = (1..).zip(text.trim_end_matches([' ', '\t']).lines());
     let blank = lines.filter(|(_, line)| line.trim().is_empty()).map(|(number, _)| (number, None));

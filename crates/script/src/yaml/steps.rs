@@ -23,6 +23,7 @@ use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{NAMES, PARAM, directive_in_yaml, meant_directive};
 use crate::excerpt::in_backquotes;
+use crate::names::name_given_by;
 use crate::nearest::nearest;
 use crate::notation::{SECTIONS, SKELETON};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
@@ -43,13 +44,18 @@ const STEP_HELP: &str = "example steps: `- heal`, `- crash: s3`, `- put: {client
 const NULL_LABEL: &str = "YAML reads this as null; add quotes if you mean a string";
 
 /// Converts the steps of a document to lines, in the order in which they are executed.
-pub(super) fn in_lines<A>(table: &Table<A>, root: &Node, diagnostics: &mut Diagnostics) -> Vec<MappedLine> {
+pub(super) fn in_lines<A>(
+    table: &Table<A>,
+    root: &Node,
+    server_names: &BTreeSet<String>,
+    diagnostics: &mut Diagnostics,
+) -> Vec<MappedLine> {
     let mut writer = StepWriter {
         table,
         diagnostics,
         steps: Vec::new(),
         line: MappedLine::default(),
-        server_names: BTreeSet::new(),
+        server_names: server_names.clone(),
     };
     writer.script(root);
     writer.steps
@@ -85,8 +91,14 @@ impl<A> StepWriter<'_, A> {
                 continue;
             }
             let Some(command) = self.table.find(&key.text) else {
-                let help = meant_directive(&key.text, "", true).unwrap_or_else(help);
-                self.refuse_key("at the top level of the script", key, &SECTIONS, &help);
+                let of = "at the top level of the script";
+                match meant_directive(&key.text, "", true) {
+                    // A refused directive ends the expansion before each `$name` becomes an error too.
+                    Some(help) => {
+                        self.add_line(PARAM, key.place, |writer| writer.refuse_key(of, key, &SECTIONS, &help))
+                    }
+                    None => self.refuse_key(of, key, &SECTIONS, &help()),
+                }
                 continue;
             };
             let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
@@ -304,6 +316,9 @@ impl<A> StepWriter<'_, A> {
             None => "expected a colon and a space after the command name",
         };
         self.refuse(name.place, format!("{} is not the name of a command", in_backquotes(&name.text)), label, help);
+        if name_given_by(&name.text).is_some() {
+            self.line.push(&name.text, name.place);
+        }
         false
     }
 

@@ -5,6 +5,7 @@ use splitbrain_core::base::limits;
 
 use crate::diagnostic::Diagnostic;
 use crate::reference::SourceSpan;
+use crate::usage::flow_scalar;
 
 /// Returns the diagnostic for an error at this place of a line. `bracket` is the innermost open bracket.
 pub(super) fn explain(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<SourceSpan>) -> Diagnostic {
@@ -73,7 +74,11 @@ fn describe(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<Sou
             "in double quotes, write \\\\ for a backslash; in single quotes, a backslash is an ordinary character",
         ),
         Kind::InvalidTrailingSingleQuotedScalar | Kind::InvalidTrailingDoubleQuotedScalar => {
-            error("unexpected text after a quoted string", "remove this, or quote the whole value", QUOTED)
+            let message = "unexpected text after a quoted string";
+            match run_as_mapping(line) {
+                Some(step) => error(message, "in YAML, options are keys", &format!("write `{step}`")),
+                None => error(message, "remove this, or quote the whole value", QUOTED),
+            }
         }
         Kind::InvalidIndentation
         | Kind::ExpectedBlockMappingKey
@@ -114,4 +119,16 @@ fn describe(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<Sou
         // The other kinds are rare in scripts, and the message of the YAML parser is sufficient.
         other => Diagnostic::new(format!("invalid YAML: {other}"), place).label("parsing stopped here"),
     }
+}
+
+/// Returns the step that `- run: "COMMAND" KEY=VALUE` means. Quoting it all would pass the options to the program.
+fn run_as_mapping(line: &str) -> Option<String> {
+    let words = shlex::split(line.trim_start().strip_prefix("- run:")?)?;
+    let (command, options) = words.split_first()?;
+    let mut pairs = vec![format!("command: {}", flow_scalar(command))];
+    for option in options {
+        let (key, value) = option.split_once('=')?;
+        pairs.push(format!("{key}: {}", flow_scalar(value)));
+    }
+    Some(format!("- run: {{{}}}", pairs.join(", ")))
 }

@@ -58,7 +58,7 @@ impl<A> StepWriter<'_, A> {
         self.add_line(Phase::BLOCK_END, name.place, |_| {});
     }
 
-    fn add_line(&mut self, name: &str, place: SourceSpan, arguments: impl FnOnce(&mut Self)) {
+    pub(super) fn add_line(&mut self, name: &str, place: SourceSpan, arguments: impl FnOnce(&mut Self)) {
         self.line = MappedLine::default();
         self.line.push(name, place);
         arguments(self);

@@ -5,7 +5,7 @@
 use splitbrain_core::base::limits;
 
 use crate::command::CommandInfo;
-use crate::names::names_nodes;
+use crate::names::{name_given_by, names_nodes};
 use crate::usage::FAILS;
 use crate::yaml::document::{Content, Node};
 use crate::yaml::steps::StepWriter;
@@ -13,9 +13,7 @@ use crate::yaml::steps::StepWriter;
 impl<A> StepWriter<'_, A> {
     /// Records the name that the current line gives to servers, if it does.
     pub(super) fn note_server_name(&mut self) {
-        if let Some((name, _)) = self.line.text.strip_prefix("let ").and_then(|rest| rest.split_once('=')) {
-            self.server_names.insert(name.trim().to_owned());
-        }
+        self.server_names.extend(name_given_by(&self.line.text).map(str::to_owned));
         if let Some(options) = self.line.text.strip_prefix("cluster ") {
             let value = |key: &str| options.split(' ').find_map(|option| option.strip_prefix(key));
             let Some(name) = value("service=") else { return };
