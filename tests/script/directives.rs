@@ -153,6 +153,15 @@ fn formatting_keeps_directives_and_comments() {
 }
 
 #[test]
+fn comments_move_with_their_sections() {
+    let text = "# claim\nsteps:\n  # first\n  - wait: $t # why\n  - heal\n# times\nparam:\n  t: 1s # short\n# last\n";
+    assert_eq!(
+        format_source(&TABLE, &source(text), Notation::Lines).unwrap(),
+        "# claim\n# times\nparam t = 1s # short\n# first\nwait $t # why\nheal\n# last\n"
+    );
+}
+
+#[test]
 fn several_files_are_checked_or_rewritten() {
     let folder = Folder::with(&[
         ("a", "cluster servers=1\ninclude b\n"),

@@ -26,6 +26,26 @@ impl Remarks {
         Self(remarks)
     }
 
+    /// As [`new`](Self::new), for commands that are executed in another order than they are written. The remarks in the
+    /// first `header_lines` lines are about the whole script, and stay at its top.
+    pub(super) fn of_reordered(
+        remarks: LineRemarks,
+        commands: impl Iterator<Item = usize>,
+        header_lines: usize,
+    ) -> Self {
+        let mut written: Vec<(usize, usize)> = commands.zip(0..).collect();
+        written.sort_unstable();
+        let header = remarks.partition_point(|(line, _)| *line <= header_lines);
+        let Self(mut remarks) = Self::new(remarks, written.iter().map(|(line, _)| *line));
+        for (slot, _) in &mut remarks[header..] {
+            if let Some((_, index)) = written.get(*slot / 2) {
+                *slot = 2 * index + *slot % 2;
+            }
+        }
+        remarks.sort_by_key(|(slot, _)| *slot);
+        Self(remarks)
+    }
+
     /// Returns all comments, without their marks.
     pub fn comments(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|(_, remark)| remark.as_deref()).map(str::trim)

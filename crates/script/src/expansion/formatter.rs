@@ -10,6 +10,7 @@ use crate::expansion::expander::Expander;
 use crate::expansion::template::ItemKind;
 use crate::notation::{Notation, SECTIONS};
 use crate::parameter::{ArgumentPosition, Syntax};
+use crate::parser::remark;
 use crate::quoting::is_word;
 use crate::remarks::Remarks;
 use crate::source::{FIRST_LINE, Source};
@@ -50,7 +51,8 @@ impl<A> Expander<A> {
     fn item_remarks(&self) -> Remarks {
         // In YAML an `end` has the place of its block, but must not take the comment of the step before it.
         let lines = self.main.lines.iter().filter(|item| !self.main.is_yaml() || item.name() != Phase::BLOCK_END);
-        Remarks::new(self.remarks.clone(), lines.map(|item| item.place().line))
+        let header = self.main.source.lines().take_while(|line| remark(line.text).is_some() || line.text == "---");
+        Remarks::of_reordered(self.remarks.clone(), lines.map(|item| item.place().line), header.count())
     }
 
     /// Returns the remarks before an item and the comment behind it. `count` counts the items that can have remarks.
