@@ -1,11 +1,9 @@
 //! A case of a suite: a script under one protocol and with one value for each parameter, and the directory of its golden files.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::Read as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::limits;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Source};
@@ -121,9 +119,14 @@ struct Combination {
 
 impl Combination {
     fn of(base: Case) -> Self {
-        let protocols = statements(&base).map(|statements| {
-            let mut listed = listed_protocols(&statements);
-            if listed.is_empty() && own_program(&statements).is_none() {
+        let statements = statements(&base);
+        Self::new(base, statements.as_deref())
+    }
+
+    fn new(base: Case, statements: Option<&[Statement]>) -> Self {
+        let protocols = statements.map(|statements| {
+            let mut listed = listed_protocols(statements);
+            if listed.is_empty() && own_program(statements).is_none() {
                 listed.extend(PROTOCOLS.first());
             }
             listed
@@ -146,11 +149,16 @@ impl Combination {
 impl ScriptCases {
     /// Reads the script of a case, to find its matrix, protocols and included files.
     pub(super) fn of(base: Case) -> Self {
-        let matrix = source(&base).map_or_else(|| vec![Vec::new()], |source| script::matrix(&TABLE, &source));
-        let combinations: Vec<_> = matrix.into_iter().map(|values| Combination::of(base.with(values))).collect();
-        let sources = combinations.iter().filter_map(|combination| source(&combination.base));
-        let included = sources.flat_map(|source| script::included_files(&TABLE, &source)).collect();
-        Self { base, included, combinations }
+        let mut combinations = Vec::new();
+        let included = source(&base).and_then(|source| {
+            script::expand_each(&TABLE, &source, |values, statements| {
+                combinations.push(Combination::new(base.with(values), statements));
+            })
+        });
+        if combinations.is_empty() {
+            combinations.push(Combination::of(base.clone()));
+        }
+        Self { base, included: included.unwrap_or_default(), combinations }
     }
 
     /// Returns all cases of the script, or only those of the protocol `wanted`. A combination with errors is one case,
@@ -229,15 +237,7 @@ fn statements(case: &Case) -> Option<Vec<Statement>> {
 }
 
 fn source(case: &Case) -> Option<Source> {
-    let path = &case.script;
-    // Opening a named pipe blocks until somebody writes to it.
-    if !fs::metadata(path).ok()?.is_file() {
-        return None;
-    }
-    // One byte over the limit is enough to know that it is exceeded.
-    let (bound, mut bytes) = (limits::SCRIPT_BYTES as u64 + 1, Vec::new());
-    File::open(path).ok()?.take(bound).read_to_end(&mut bytes).ok()?;
-    let mut source = Source::from_bytes(path.display().to_string(), bytes).ok()?;
+    let mut source = Source::from_file(&case.script).ok()?;
     source.assignments.clone_from(&case.assignments);
     Some(source)
 }

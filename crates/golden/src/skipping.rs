@@ -3,12 +3,9 @@
 //! The comment names the subcommand for two reasons: all others run the script, and an ordinary comment such as
 //! `# skip the election` must not turn a test off.
 
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
-use splitbrain_core::base::input_text::decode;
-use splitbrain_core::base::limits;
+use splitbrain_script::Source;
 
 use crate::difference::visible;
 
@@ -27,12 +24,12 @@ pub(super) enum SkipComment {
 impl SkipComment {
     /// Reads a script. One that cannot be read is not skipped, so that its run reports the error.
     pub(super) fn of(script: &Path) -> Self {
-        read(script).map_or(Self::Absent, |text| Self::in_text(&text))
+        Source::from_file(script).map_or(Self::Absent, |source| Self::in_source(&source))
     }
 
-    fn in_text(text: &str) -> Self {
+    fn in_source(source: &Source) -> Self {
         let (mut found, mut is_before_commands) = (Self::Absent, true);
-        for (number, line) in (1_usize..).zip(text.lines().map(str::trim)) {
+        for (number, line) in source.lines().map(|line| (line.number, line.text.trim())) {
             let Some(comment) = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).map(str::trim) else {
                 is_before_commands &= line.is_empty() || line == "---";
                 continue;
@@ -50,14 +47,4 @@ impl SkipComment {
         }
         found
     }
-}
-
-fn read(script: &Path) -> Option<String> {
-    // Opening a named pipe blocks until somebody writes to it.
-    if !script.is_file() {
-        return None;
-    }
-    let mut bytes = Vec::new();
-    File::open(script).ok()?.take(limits::SCRIPT_BYTES as u64).read_to_end(&mut bytes).ok()?;
-    decode(bytes).ok()
 }

@@ -52,7 +52,7 @@ pub use consoles::{Consoles, LineReader};
 pub use diagnostic::{Diagnostic, DiagnosticReport};
 pub use directives::{DIRECTIVES, find_directive};
 pub use doubtful_words::{DoubtfulWords, without_punctuation};
-pub use expansion::{format_source, included_files, matrix};
+pub use expansion::{expand_each, format_source, matrix};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};

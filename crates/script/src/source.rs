@@ -3,9 +3,12 @@
 //! A source is at most [`limits::SCRIPT_BYTES`] long, and is [decoded](decode) like all text that comes in. Its lines
 //! are numbered from 1 and do not include their line ends.
 //!
-//! Deliberately missing: reading the file, and checking the characters of a single line, which is in `parser`.
+//! Deliberately missing: checking the characters of a single line, which is in `parser`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
 
 use splitbrain_core::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
 use splitbrain_core::base::limits;
@@ -49,6 +52,22 @@ impl Source {
             return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
         }
         Ok(Self { notation: Notation::of_file(&name, &text), text, ..Self::empty(name) })
+    }
+
+    /// Reads and decodes a regular file.
+    ///
+    /// # Errors
+    /// The file cannot be read, or [`from_bytes`](Self::from_bytes) refuses it.
+    pub fn from_file(path: &Path) -> io::Result<Self> {
+        // Opening a named pipe blocks until somebody writes to it.
+        if !path.is_file() {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        // One byte over the limit is enough to know that it is exceeded.
+        let mut bytes = Vec::new();
+        File::open(path)?.take(limits::SCRIPT_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+        let source = Self::from_bytes(path.display().to_string(), bytes);
+        source.map_err(|report| io::Error::other(report.shown[0].message.clone()))
     }
 
     /// Returns the source with look-alikes of spaces and quotes replaced and invisible characters removed, in the lines

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{fstat, stat};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_host::whole_file::write_whole;
-use splitbrain_script as script;
+use splitbrain_script::{self as script, Source};
 use splitbrain_sim::experiment::{TABLE, parse_checked};
 
 use crate::arguments::FormatArguments;
@@ -46,16 +46,9 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
 
 /// Returns the files that a script includes with any of its listed values.
 fn included_by(path: &Path, arguments: &FormatArguments) -> BTreeSet<PathBuf> {
-    let mut included = BTreeSet::new();
-    if path.is_file()
-        && let Ok((mut source, _)) = read_source(Some(path), arguments.format, Extent::Whole, &[])
-    {
-        for assignments in script::matrix(&TABLE, &source) {
-            source.assignments = assignments;
-            included.extend(script::included_files(&TABLE, &source));
-        }
-    }
-    included
+    let Ok(mut source) = Source::from_file(path) else { return BTreeSet::new() };
+    source.notation = arguments.format.unwrap_or(source.notation);
+    script::expand_each(&TABLE, &source, |_, _| {}).unwrap_or_default()
 }
 
 /// Checks a script, or writes it on standard output or in place.

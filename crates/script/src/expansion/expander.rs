@@ -1,8 +1,8 @@
 //! Walks through the files of a script, and executes their directives.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::fs;
+use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -338,7 +338,7 @@ impl<A> Expander<A> {
         let (file, errors) = match self.files.get(&path) {
             Some(file) => (Rc::clone(file), Vec::new()),
             None => {
-                let source = read_file(&path).map_err(unreadable)?;
+                let source = Source::from_file(&path).map_err(unreadable)?;
                 self.bytes += source.text.len();
                 read_template(self.parser.table, &source, &self.hints)
             }
@@ -395,15 +395,4 @@ fn read_template<A>(table: &Table<A>, source: &Source, hints: &ReadingHints) -> 
         typed.map_or_else(|| source.clone(), |(typed, _)| typed)
     };
     (Rc::new(Template::read(table, source, &hints.server_names, &mut errors)), errors.into_kept())
-}
-
-fn read_file(path: &Path) -> io::Result<Source> {
-    // Opening a named pipe would block.
-    if !path.is_file() {
-        return Err(io::Error::other("it is not a regular file"));
-    }
-    let mut bytes = Vec::new();
-    File::open(path)?.take(limits::SCRIPT_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    let source = Source::from_bytes(path.display().to_string(), bytes);
-    source.map_err(|report| io::Error::other(report.shown[0].message.clone()))
 }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use crate::assignment::Assignment;
 use crate::diagnostic::{Diagnostic, DiagnosticReport};
-use crate::directives::{INCLUDE, PARAM};
+use crate::directives::PARAM;
 use crate::reference::SourceSpan;
 use crate::remarks::Remarks;
 use crate::source::{FIRST_LINE, Source};
@@ -40,14 +40,26 @@ pub fn matrix<A>(table: &'static Table<A>, source: &Source) -> Vec<Vec<Assignmen
     }
 }
 
-/// Returns the canonical paths of the files that a script includes, directly or not, even if its commands have errors.
-#[must_use]
-pub fn included_files<A>(table: &'static Table<A>, source: &Source) -> BTreeSet<PathBuf> {
-    if source.text.contains(INCLUDE) && has_directives(table, source) {
-        Expander::run(table, source).included
-    } else {
-        BTreeSet::new()
+/// Expands a script once for each combination of its [`matrix`], and gives `visit` the values and the statements, unless
+/// there are errors. Returns the canonical paths of all included files, or `None` if the script has no directives.
+pub fn expand_each<A>(
+    table: &'static Table<A>,
+    source: &Source,
+    mut visit: impl FnMut(Vec<Assignment>, Option<&[Statement<A>]>),
+) -> Option<BTreeSet<PathBuf>> {
+    if !has_directives(table, source) {
+        return None;
     }
+    let (mut expander, mut included) = (Expander::run(table, source), BTreeSet::new());
+    for (index, assignments) in std::mem::take(&mut expander.matrix).into_iter().enumerate() {
+        // The first combination consists of the defaults.
+        if index > 0 {
+            expander = Expander::run(table, &Source { assignments: assignments.clone(), ..source.clone() });
+        }
+        included.append(&mut expander.included);
+        visit(assignments, expander.result().is_ok().then_some(&expander.statements));
+    }
+    Some(included)
 }
 
 /// Parses a script with directives. `check` finds further errors in its statements.
