@@ -9,6 +9,10 @@ use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Source};
 use splitbrain_sim::experiment::{Statement, TABLE, check, joined_nodes, listed_protocols, own_program};
 
+/// The default directory of scripts, and the name of the option that changes it.
+pub const SCRIPTS: &str = "scripts";
+/// The default directory of golden files, and the name of the option that changes it.
+pub const SNAPSHOTS: &str = "snapshots";
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";
 /// The file extensions of scripts.

@@ -7,23 +7,24 @@ use std::sync::mpsc::{Sender, channel};
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::Revision;
-use splitbrain_host::children::{ChildProcesses, end_in_words};
+use splitbrain_host::children::end_in_words;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
 
-use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_command, has_network, runs_program};
-use crate::comparison::{self, accepted, compare, compare_transcript, expect_own, kind_of};
+use crate::accepting::write_goldens;
+use crate::case::{Case, SCRIPTS, SNAPSHOTS, TRANSCRIPT, can_fail, has_checks, has_command, has_network, runs_program};
+use crate::comparison::{compare, compare_transcript, kind_of};
 use crate::discovery::ScriptSelection;
 use crate::divergence::{Divergence, RunPair};
 use crate::earlier_rules::{ComparedRun, EarlierRules};
 use crate::evidence::{RunEvidence, ends_of_logs};
-use crate::folder::{LockedGolden, golden_files, interrupted, remove};
+use crate::folder::{golden_files, interrupted, read};
 use crate::header::GoldenKind;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault, GoldenFiles};
-use crate::outside::{SCRIPTS, SNAPSHOTS, is_outside};
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault, GoldenFiles, text};
+use crate::outside::is_outside;
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::skipping::SkipComment;
@@ -394,49 +395,6 @@ impl CaseRunner<'_> {
     }
 }
 
-/// Writes and removes golden files until they match `files`, the output in which `findings` were made.
-pub(super) fn write_goldens(
-    outcome: &mut CaseOutcome,
-    findings: &[Finding],
-    files: &GoldenFiles,
-    processes: &ChildProcesses,
-) -> Result<(), SystemError> {
-    let folder = LockedGolden::acquire(&outcome.case.golden, processes)?;
-    outcome.status = CaseStatus::Accepted;
-    for Finding { path, what } in findings {
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");
-        let what = match files.get(name) {
-            // The script no longer makes this snapshot.
-            None => match expect_own(name, &read(path)?.unwrap_or_default()) {
-                Ok(()) => {
-                    remove(path)?;
-                    FindingKind::Removed
-                }
-                Err(fault) => {
-                    outcome.status = CaseStatus::Differs;
-                    FindingKind::Fault(fault)
-                }
-            },
-            Some(bytes) => match accepted(name, read(path)?.as_deref(), text(bytes).expect("it was compared")) {
-                Ok(text) => {
-                    folder.write(name, &text)?;
-                    FindingKind::Written
-                }
-                Err(fault) => {
-                    outcome.status = CaseStatus::Differs;
-                    // The fault is reported below, so that only a difference must be added here.
-                    if !matches!(what, FindingKind::Fault(_)) {
-                        outcome.findings.push(Finding { path: path.clone(), what: what.clone() });
-                    }
-                    FindingKind::Fault(fault)
-                }
-            },
-        };
-        outcome.findings.push(Finding { path: path.clone(), what });
-    }
-    Ok(())
-}
-
 /// Adds the warnings of a run with another seed, unless their lines have such a warning already.
 fn add_gaps_of_seed(known: &mut Vec<Gap>, gaps: Vec<Gap>, seed: u64) {
     for mut gap in gaps {
@@ -518,14 +476,4 @@ fn findings(case: &Case, files: &GoldenFiles) -> Result<Vec<Finding>, SystemErro
     let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !made(name));
     findings.extend(not_made.map(|name| Finding { path: case.golden.join(name), what: FindingKind::NotMade }));
     Ok(findings)
-}
-
-/// Returns the output as text, or the reason why it cannot be a golden file.
-pub(super) fn text(bytes: &Option<Vec<u8>>) -> Result<&str, &'static str> {
-    let bytes = bytes.as_ref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")?;
-    std::str::from_utf8(bytes).map_err(|_| "the output of the run is not valid UTF-8, which a golden file requires")
-}
-
-pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
-    comparison::read(path).map_err(SystemError::while_trying(|| format!("read the golden file {}", path.display())))
 }

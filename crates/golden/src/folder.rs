@@ -16,7 +16,7 @@ use splitbrain_host::children::ChildProcesses;
 use splitbrain_host::whole_file::{PARTIAL, write_whole};
 
 use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
-use crate::comparison::expect_own;
+use crate::comparison::{self, expect_own};
 use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 
 /// Returns the names of the golden files in a directory. Subdirectories belong to other cases, and hidden files are
@@ -30,6 +30,11 @@ pub(super) fn golden_files(folder: &Path) -> Result<BTreeSet<String>, SystemErro
         !name.starts_with('.') && path.extension().is_some_and(|ending| ending == GOLDEN_ENDING) && !path.is_dir()
     };
     Ok(entries(folder)?.iter().map(|path| name_of(path)).filter(is_golden).collect())
+}
+
+/// Reads a golden file, which may be absent.
+pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
+    comparison::read(path).map_err(SystemError::while_trying(|| format!("read the golden file {}", path.display())))
 }
 
 /// Returns the paths of everything in a directory, which may be absent.

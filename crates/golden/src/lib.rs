@@ -19,6 +19,7 @@
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
 //! hundredths of a second.
 
+mod accepting;
 mod case;
 mod case_runner;
 mod cause;
@@ -48,7 +49,7 @@ mod time_shift;
 mod variation;
 mod wall_time;
 
-pub use case::{TRANSCRIPT, is_script};
+pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
 pub use discovery::ScriptSelection;
 pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
@@ -57,7 +58,6 @@ pub use listing::list;
 pub use message_count::SentTypes;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
-pub use outside::{SCRIPTS, SNAPSHOTS};
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };

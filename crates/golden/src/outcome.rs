@@ -190,6 +190,12 @@ impl CaseOutcome {
 /// The content of golden files by file name. `None` if a file is too long to be kept.
 pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
 
+/// Returns the output as text, or the reason why it cannot be a golden file.
+pub(super) fn text(bytes: &Option<Vec<u8>>) -> Result<&str, &'static str> {
+    let bytes = bytes.as_ref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")?;
+    std::str::from_utf8(bytes).map_err(|_| "the output of the run is not valid UTF-8, which a golden file requires")
+}
+
 /// A finding about a golden file or a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {

@@ -8,12 +8,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{ShellCommand, ToolError};
 
-use crate::case::Case;
-
-/// The default directory of scripts, and the name of the option that changes it.
-pub const SCRIPTS: &str = "scripts";
-/// The default directory of golden files, and the name of the option that changes it.
-pub const SNAPSHOTS: &str = "snapshots";
+use crate::case::{Case, SCRIPTS, SNAPSHOTS};
 
 /// Returns the case of a path that is not below `scripts`.
 ///

@@ -14,10 +14,10 @@ use splitbrain_core::trace::Sink;
 use splitbrain_host::children::ChildProcesses;
 use splitbrain_sim::cluster::Interruption;
 
-use crate::case_runner::{text, write_goldens};
+use crate::accepting::write_goldens;
 use crate::difference::{TextDiff, escaped, lines};
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, Finding, FindingKind, GoldenFiles};
+use crate::outcome::{CaseOutcome, Finding, FindingKind, GoldenFiles, text};
 use crate::report::HumanReporter;
 use crate::wall_time::POLL_INTERVAL;
 

@@ -10,10 +10,10 @@ use splitbrain_core::base::SystemError;
 use splitbrain_host::children::end_in_words;
 
 use crate::case::Case;
-use crate::case_runner::{read, text};
 use crate::comparison::{compare, has_holes};
 use crate::difference::TextDiff;
-use crate::outcome::{Finding, FindingKind, GoldenFiles, RunVariation};
+use crate::folder::read;
+use crate::outcome::{Finding, FindingKind, GoldenFiles, RunVariation, text};
 
 /// Returns the differences between the first run of a case and the one with this number. Each run has its end, and its
 /// files in the form in which golden files contain them.

@@ -78,7 +78,7 @@ pub fn read_scripts(
 fn includes(path: &Path, other: &Path) -> bool {
     let source = fs::read(path).ok().and_then(|bytes| Source::from_bytes(path.display().to_string(), bytes).ok());
     let (Some(source), Ok(other)) = (source, other.canonicalize()) else { return false };
-    script::included_files(&TABLE, &source).contains(&other)
+    script::expand_each(&TABLE, &source, |_, _| {}).is_some_and(|included| included.contains(&other))
 }
 
 fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, ToolError> {
