@@ -72,7 +72,7 @@ pub(super) fn compare_transcript(golden: Option<&[u8]>, found: &str) -> Option<F
     let mut finding = compare(golden, found)?;
     if let FindingKind::Differs(difference) = &mut finding
         && let Some(Ok((text, _))) = golden.map(text_of)
-        && Header::of(&text).text.is_empty()
+        && Header::of(&text).kind == GoldenKind::Transcript
     {
         difference.folded = folded_rows(&text, found);
     }

@@ -2,9 +2,11 @@
 //!
 //! Only the display changes: a transcript whose lines moved still differs from its golden file.
 //!
-//! Deliberately missing: golden files with wildcards, in which `*` can stand for a time.
+//! Deliberately missing: golden files with unordered blocks.
 
 use crate::difference::{AlignmentStep, DiffSide, TextDiff, align, lines, push};
+use crate::header::Header;
+use crate::holes;
 
 /// Folding fewer lines would hide them without making the diff shorter.
 const MIN_FOLDED_LINES: usize = 2;
@@ -14,12 +16,18 @@ const MIN_SHOWN_JUMP_US: u128 = 100_000;
 /// Returns the rows of a diff in which moved lines count as equal, followed by a remark on how far they moved. Returns
 /// `None` if there is nothing to fold.
 pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, String)>> {
+    let has_holes = Header::of(golden).has_holes;
+    let steps = align_without_times(golden, found, has_holes)?;
     let (golden, found) = (lines(golden), lines(found));
     let (mut both, mut shifts_us, mut shows_change) = (Vec::new(), Vec::new(), false);
     // The shift of the last line with a time, unless a changed line has followed it, which may explain any jump.
     let mut last_shift_us = None;
-    for step in align(&without_times(&golden), &without_times(&found)) {
+    for step in steps {
         match step {
+            AlignmentStep::Golden(at) if has_holes && golden[at].starts_with('#') => {
+                push(&mut both, DiffSide::Comment, golden[at]);
+                continue;
+            }
             AlignmentStep::Golden(at) => push(&mut both, DiffSide::Golden, golden[at]),
             AlignmentStep::Found(at) => push(&mut both, DiffSide::Found, found[at]),
             AlignmentStep::Both { golden: old, found: new } => {
@@ -28,7 +36,8 @@ pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, St
                 let shift = shift_us(old, new);
                 let jumps = shift.zip(last_shift_us).is_some_and(|(now, last)| now.abs_diff(last) >= MIN_SHOWN_JUMP_US);
                 last_shift_us = shift.or(last_shift_us);
-                if old == new || (shows_change && !jumps && shift.is_some()) {
+                let matches = if has_holes { shift == Some(0) || split_time(old).is_none() } else { old == new };
+                if matches || (shows_change && !jumps && shift.is_some()) {
                     shifts_us.extend(shift.filter(|shift| *shift != 0));
                     push(&mut both, DiffSide::Both, new);
                 } else {
@@ -49,6 +58,14 @@ pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, St
     let mut rows = TextDiff::of(&both)?.rows();
     rows.push((DiffSide::Remark, format!("\\ {} other lines only moved in time, by {range} s", shifts_us.len())));
     Some(rows)
+}
+
+fn align_without_times(golden: &str, found: &str, has_holes: bool) -> Option<Vec<AlignmentStep>> {
+    if !has_holes {
+        return Some(align(&without_times(&lines(golden)), &without_times(&lines(found))));
+    }
+    let at_any_time = |line: &str| split_time(line).map_or_else(|| line.to_owned(), |(_, rest)| format!("* {rest}"));
+    holes::alignment(&lines(golden).into_iter().map(at_any_time).collect::<String>(), found)
 }
 
 fn without_times<'a>(lines: &[&'a str]) -> Vec<&'a str> {
@@ -94,6 +111,17 @@ mod tests {
     fn an_earlier_change_does_not_hide_a_command_that_became_slow() {
         let rows = folded("1.000000 wait\n2.000000 a\n3.000000 b\n15.000000 c\n").unwrap();
         assert!(rows.contains(" 2.000000 a\n 3.000000 b\n-9.000000 c\n+15.000000 c\n"), "{rows}");
+    }
+
+    #[test]
+    fn lines_with_wildcards_are_folded_if_they_match() {
+        let golden = "# with holes\n1.000000 a {x}\n# why\n* b\n3.000000 c {x}\n4.000000 d *\n";
+        let found = "1.000000 wait\n1.001000 a 7\n2.001000 b\n3.001000 c 7\n4.001000 e 8\n";
+        let rows = folded_rows(golden, found).unwrap();
+        let changed: Vec<_> = rows[1..].iter().map(|(_, row)| row).filter(|row| !row.starts_with(' ')).collect();
+        let remark = "\\ 2 other lines only moved in time, by +0.001000 s";
+        assert_eq!(changed, ["+1.000000 wait", "-4.000000 d *", "+4.001000 e 8", remark]);
+        assert_eq!(folded_rows(golden, &found.replace("c 7", "c 9").replace("e 8", "d 8")), None);
     }
 
     #[test]

@@ -24,7 +24,8 @@ mod unordered;
 pub use self::pattern::HoleFault;
 use self::pattern::escaped;
 use self::placement::{PlacedLine, place};
-use crate::difference::{DiffLine, DiffSide, TextDiff, push};
+use self::template::Template;
+use crate::difference::{AlignmentStep, DiffLine, DiffSide, TextDiff, push};
 use crate::header::Header;
 
 /// Compares a golden file with holes with the output of a run. Returns `None` if they match.
@@ -44,6 +45,24 @@ pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, Hol
         both.extend(remark.map(|text| DiffLine { side: DiffSide::Remark, text: format!(" {text}") }));
     }
     Ok(TextDiff::of(&both))
+}
+
+/// Pairs the lines that match. A comment is only in the golden file. Returns `None` if pairs cannot explain the result:
+/// the file has an unordered block, or a line differs that has a name with a value.
+pub(super) fn alignment(golden: &str, found: &str) -> Option<Vec<AlignmentStep>> {
+    if !Template::read(golden).ok()?.blocks.is_empty() {
+        return None;
+    }
+    let (mut steps, mut old, mut new) = (Vec::new(), 0.., 0..);
+    for placed in place(golden, found).ok()? {
+        steps.push(match placed {
+            PlacedLine::Kept(_) => AlignmentStep::Both { golden: old.next()?, found: new.next()? },
+            PlacedLine::Extra(_) => AlignmentStep::Found(new.next()?),
+            PlacedLine::Comment(_) | PlacedLine::Missing { remark: None, .. } => AlignmentStep::Golden(old.next()?),
+            PlacedLine::Missing { remark: Some(_), .. } => return None,
+        });
+    }
+    Some(steps)
 }
 
 /// Returns the golden file that matches this run: its old lines if they match, and the lines of the run elsewhere.
