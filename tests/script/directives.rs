@@ -101,6 +101,22 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
 }
 
 #[test]
+fn a_late_warning_names_the_included_line_and_is_logged_once() {
+    let folder = Folder::with(&[
+        ("a", "cluster servers=3\ninclude b\nwait 1s\n"),
+        ("b", "drop write s1 -> s2\nrepeat 2\ndrop next 1 write s1 -> s3\nend\n"),
+    ]);
+    let said = master(&folder, "a");
+    for note in ["is at b:1, included at a:2", "ran 2 times, last at b:3, round 2 of 2"] {
+        assert!(said.err.contains(note), "{said:?}");
+    }
+    let path = folder.path().join("log");
+    let log = fs::File::create(&path).unwrap();
+    master_in(folder.path()).args(["-v", "scripts/a"]).stdout(log.try_clone().unwrap()).stderr(log).status().unwrap();
+    assert_eq!(fs::read_to_string(path).unwrap().matches("`drop write s1 -> s2`").count(), 1);
+}
+
+#[test]
 fn the_default_of_one_included_file_does_not_replace_that_of_another() {
     let folder = Folder::with(&[
         ("short", "param time = 1s\nwait $time\n"),

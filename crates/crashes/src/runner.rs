@@ -120,6 +120,7 @@ fn failure_of(
             if finding.evidence.is_empty() {
                 text.extend(output.iter().flat_map(|line| ["\n  | ", line]));
             }
+            text.extend(finding.origin.iter().flat_map(|note| ["\n  ", note]));
             return Ok(Some(PointFailure { kind: finding.identifier.clone(), line: Some(finding.line), text }));
         }
         (None, None) => return Ok(None),

@@ -143,6 +143,9 @@ impl CrashScript {
         for (statement, line) in script.statements.iter_mut().zip(&plan.lines).skip(1) {
             let number = line.statement().map_or(self.line_number(replaced), |original| original.place.line);
             statement.change_places(&|place| SourceSpan { line: number, ..place });
+            if let Some(original) = line.statement().or(self.plan.lines[replaced].statement()) {
+                statement.copy_origin(original);
+            }
         }
         Ok(script)
     }

@@ -249,6 +249,16 @@ impl<A> Statement<A> {
         }
     }
 
+    /// Gives the statement the [origin](ParsedCommand::origin) of another one, of which it is a rewritten form.
+    pub fn copy_origin(&mut self, original: &Self)
+    where
+        A: Clone,
+    {
+        if original.origin.is_some() {
+            Arc::make_mut(&mut self.parsed).origin.clone_from(&original.origin);
+        }
+    }
+
     /// Returns the nested statement.
     ///
     /// # Panics

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::CommandFactory as _;
+use rustix::fs::{FileType, Stat, fstat};
 use splitbrain_console::colour::standard_error;
 use splitbrain_console::fitted;
 use splitbrain_core::base::input_text::without_mark;
@@ -228,4 +229,10 @@ pub fn spawner(
 pub fn processes(nodes: PathBuf, limits: &WallLimits, interruption: &Interruption) -> Processes {
     let step_limit = Duration::from_secs(limits.step);
     Processes::on_this_processor(platform().own_program(), nodes, step_limit, interruption.clone())
+}
+
+/// Returns whether standard output is redirected to this regular file.
+pub fn is_standard_output(file: &Stat) -> bool {
+    FileType::from_raw_mode(file.st_mode) == FileType::RegularFile
+        && fstat(io::stdout()).is_ok_and(|output| (file.st_dev, file.st_ino) == (output.st_dev, output.st_ino))
 }

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{fstat, stat};
+use rustix::fs::stat;
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_host::whole_file::write_whole;
 use splitbrain_script::{self as script, Source};
 use splitbrain_sim::experiment::{TABLE, parse_checked};
 
 use crate::arguments::FormatArguments;
-use crate::common::{Extent, explain, is_standard_input, print, print_for_reader, read_source, tell};
+use crate::common::{
+    Extent, explain, is_standard_input, is_standard_output, print, print_for_reader, read_source, tell,
+};
 
 /// Formats or checks scripts. An error in one of them does not keep the others from being handled.
 pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
@@ -56,7 +58,8 @@ fn format_one(path: Option<&Path>, arguments: &FormatArguments) -> Result<Verdic
     let path = path.filter(|path| !is_standard_input(Some(path)));
     let (source, bytes) = read_source(path, arguments.format, Extent::Whole, &[])?;
     // `master fmt FILE > FILE`: the shell has truncated the script before this program started.
-    if let Some(path) = path.filter(|path| bytes.is_empty() && is_standard_output(path)) {
+    if let Some(path) = path.filter(|path| bytes.is_empty() && stat(*path).is_ok_and(|file| is_standard_output(&file)))
+    {
         let (write, path) = (ShellCommand::new("master fmt --write").path(path), path.display());
         return Err(ToolError::usage(format!(
             "{path} is empty: the shell's output redirection truncated it; use `{write}` to format a file in \
@@ -87,10 +90,4 @@ fn format_one(path: Option<&Path>, arguments: &FormatArguments) -> Result<Verdic
         None => return print(text),
     }
     Ok(Verdict::Passed)
-}
-
-/// Returns whether standard output is redirected to this file.
-fn is_standard_output(path: &Path) -> bool {
-    let (Ok(file), Ok(output)) = (stat(path), fstat(std::io::stdout())) else { return false };
-    path.is_file() && file.st_dev == output.st_dev && file.st_ino == output.st_ino
 }

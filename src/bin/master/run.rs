@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 
+use rustix::fs::fstat;
 use splitbrain_console::colour::{has_colours, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
@@ -25,7 +26,8 @@ use splitbrain_sim::experiment::{
 use crate::answers::broken_promise;
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::common::{
-    Extent, conclude, explain, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell,
+    Extent, conclude, explain, is_standard_input, is_standard_output, listen, mode, read_source, remove_at_exit,
+    spawner, tell,
 };
 use crate::memory::MemoryWatch;
 use crate::repeat::{can_be_read_again, record_line, repeat_line};
@@ -310,6 +312,8 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         spawner: spawner(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
         interruption,
         out: recording.out.clone(),
-        err: Sink::new("standard error", standard_error()).on_terminal(io::stderr().is_terminal()),
+        err: Sink::new("standard error", standard_error())
+            .on_terminal(io::stderr().is_terminal())
+            .merged(fstat(io::stderr()).is_ok_and(|file| is_standard_output(&file))),
     }
 }

@@ -14,6 +14,7 @@ pub struct Sink {
     /// Whether the reader has closed its end.
     is_closed: Rc<Cell<bool>>,
     is_terminal: bool,
+    is_merged: bool,
     shows_colours: bool,
 }
 
@@ -25,6 +26,7 @@ impl Sink {
             stream: Rc::new(RefCell::new(stream)),
             is_closed: Rc::default(),
             is_terminal: false,
+            is_merged: false,
             shows_colours: false,
         }
     }
@@ -39,6 +41,18 @@ impl Sink {
     #[must_use]
     pub fn is_terminal(&self) -> bool {
         self.is_terminal
+    }
+
+    /// Sets whether the stream goes to the file of standard output, as after `> FILE 2>&1`.
+    #[must_use]
+    pub fn merged(self, is_merged: bool) -> Self {
+        Self { is_merged, ..self }
+    }
+
+    /// Returns whether the stream goes to the file of standard output.
+    #[must_use]
+    pub fn is_merged(&self) -> bool {
+        self.is_merged
     }
 
     /// Sets whether the stream is a terminal that shows colours.

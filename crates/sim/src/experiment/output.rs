@@ -55,10 +55,10 @@ pub fn console_line(node: &str, text: &str) -> String {
 }
 
 /// Returns whether a user would see warnings and findings twice: in a transcript on `out`, and again on `err`. This is
-/// so if both are terminals.
+/// so if both are terminals, or the same file.
 #[must_use]
 pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
-    out.is_terminal() && err.is_terminal()
+    err.is_merged() || (out.is_terminal() && err.is_terminal())
 }
 
 /// Prints warnings and findings, each with the line of the script.

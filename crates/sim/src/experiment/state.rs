@@ -77,8 +77,8 @@ pub struct Experiment {
     pub evidence: Option<Evidence>,
     pub reports: Reports,
     pub gaps: GapLog,
-    /// The origin of the latest repeated or included command with each line and text.
-    origins: BTreeMap<(usize, String), Box<str>>,
+    /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
+    origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,
     /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
     pub checks_disk_option: bool,

@@ -77,7 +77,7 @@ impl Experiment {
                     err.line(gap.in_script(script))?;
                 }
                 if let Some(line) = gap.line {
-                    self.print_origin(line)?;
+                    self.print_origin(line, &gap.message, false)?;
                 }
             }
         }
@@ -142,8 +142,8 @@ impl Experiment {
         let message = if details.is_empty() { warning.to_string() } else { format!("{warning}; {details}") };
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
-        self.gaps.add(&Gap::new(warning.gap_kind(), impact, message).at(line));
+        self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
         self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })?;
-        self.print_origin(line)
+        self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))
     }
 }

@@ -94,6 +94,9 @@ pub struct ScriptFinding {
     pub cause: Option<String>,
     /// The line of the script.
     pub line: usize,
+    /// The note that names the included file or the round of the command.
+    #[serde(skip)]
+    pub origin: Option<String>,
     /// What is wrong, in one line.
     pub text: String,
     /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
@@ -324,13 +327,14 @@ impl Experiment {
             identifier,
             cause,
             line,
+            origin: self.origin_note(),
             text: first,
             evidence,
             summary,
         };
         self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: &shown })?;
-        self.print_origin(line)
+        self.print_origin(line, text, false)
     }
 
     /// Reports a finding if the blockchain of a server is broken.
