@@ -212,3 +212,12 @@ fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
         assert_says(&Project::new("").crashes(&[option, value]), 2, &format!("invalid value '{value}'"));
     }
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_failure_names_its_included_line() {
+    let project = Project::new(&format!("{START}{LOAD}crash s1\nrestart s1\ninclude checks\n"));
+    fs::write(project.0.path().join("checks"), "wait 1ms\nexec s1 \"test -s {data}/1.log\"\n").unwrap();
+    let said = golden(&project.crashes(&[]));
+    assert!(said.contains("the command is at checks:2, included at state.txt:6"), "{said}");
+}

@@ -30,6 +30,10 @@ fn expectations_fail_on_wrong_or_unknown_state() {
             ("expect get c1 a != 1", 1, "the value `1`"),
             ("kill old\nexpect store old a != 2", 1, "is dead"),
             ("kill old\nexpect chain old length != 2", 1, "is dead"),
+            ("kill old\nexpect store all a == 1", 0, ""),
+            ("kill all\nexpect store all a != 2", 1, "no such server"),
+            ("kill all\nexpect chain all length >= 0", 1, "no such server"),
+            ("pause s2\nexpect store all a == 1", 1, "`resume s2` first"),
             ("kill old\nexpect store leader a != 2", 1, "no such server"),
             ("let other = follower\nkill old\nexpect store leader,other a == 1", 1, "no such server"),
             ("kill old\nexpect leader != old", 1, "no leader"),
@@ -129,4 +133,20 @@ fn names_work_in_yaml() {
 fn a_message_in_yaml_may_be_the_word_every() {
     let start = "cluster: {servers: 1, clients: 1}\nsteps:\n  - expect: [get, c1, a, ==, 1, within, 1s, ";
     assert_cases(start, &[("every]", 1, "(\"every\")"), ("every, 500ms, stale]", 1, "(\"stale\")")]);
+}
+
+#[test]
+fn an_option_within_the_command_of_run_is_pointed_out() {
+    assert_cases("steps:\n", &[("- run: serve network=ip", 0, "`- run: {command: COMMAND, network: ip}`")]);
+}
+
+#[needs(ptrace)]
+#[test]
+fn only_a_silent_program_without_a_terminal_is_suspected_of_buffering() {
+    for (console, warns) in [("log", true), ("terminal", false)] {
+        let script = format!(
+            "run \"sleep 9\" network=ip console={console}\ncluster servers=1\nexpect not output s1 contains x\n"
+        );
+        assert_eq!(golden(&Run::start(&[], script).end()).contains("printed nothing at all"), warns, "{console}");
+    }
 }

@@ -76,8 +76,7 @@ pub fn read_scripts(
 }
 
 fn includes(path: &Path, other: &Path) -> bool {
-    let source = fs::read(path).ok().and_then(|bytes| Source::from_bytes(path.display().to_string(), bytes).ok());
-    let (Some(source), Ok(other)) = (source, other.canonicalize()) else { return false };
+    let (Ok(source), Ok(other)) = (Source::from_file(path), other.canonicalize()) else { return false };
     script::expand_each(&TABLE, &source, |_, _| {}).is_some_and(|included| included.contains(&other))
 }
 

@@ -82,9 +82,11 @@ pub fn check_output(
         Ok(cluster.console_output(nodes[index])?.map(|output| searches[index].proceed(view(output), wanted)))
     })?;
     for node in nodes {
+        // On a terminal, programs flush each line, so silence is evidence.
+        let may_buffer = !experiment.cluster.spec_of(*node).is_some_and(|spec| spec.has_terminal(node.kind));
         let Some(output) = experiment.cluster.console_output(*node)? else { continue };
         output.note_check();
-        if sense == ClaimSense::HoldsNot && output.all().end == 0 && !output.has_had_input() {
+        if sense == ClaimSense::HoldsNot && may_buffer && output.all().end == 0 && !output.has_had_input() {
             let message =
                 format!("{node} has printed nothing at all; if it buffers its output, use `console=terminal`");
             experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;

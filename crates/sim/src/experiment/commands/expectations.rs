@@ -74,7 +74,10 @@ impl Command for Expect {
                       unless --fail-fast is given.\n\n\
                       By default, the condition must hold immediately. With `within TIME`, it must become true before \
                       TIME has passed. A `get` or `exec` is then retried after each INTERVAL (100ms by default), and a \
-                      `get` one last time just before the deadline. Roles are resolved once, at the start.\n\n\
+                      `get` one last time just before the deadline. Roles are resolved once, at the start. As in other \
+                      commands they skip dead servers, so add `expect alive all` if none may be dead. A check of no \
+                      server fails, and so does one of the store or chain of a paused server, or of a dead one that \
+                      you name.\n\n\
                       `not` negates the condition, node by node if it says \"each\"; `not output` and `not exit` must hold for the \
                       whole TIME. `!=` in place of `==` does the same, except that `leader != S` also requires a leader. \
                       Numbers can also be compared with `<`, `<=`, `>` and `>=`. In place of `== TEXT`, you can write \
@@ -224,18 +227,21 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
     let interval = interval.unwrap_or(limits::EXPECTED_GET_AGAIN);
     let wanted = *sense == ClaimSense::Holds;
     let deadline = within.map(|within| experiment.cluster.now() + within);
+    let mut paused = None;
     let result = match claim {
         Claim::Get { client, key, value } => {
             await_value(experiment, client.name, key, value, wanted, deadline, interval)?
         }
         Claim::Exec { nodes, command: (_, words), wanted: output } => {
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::is_alive)?;
+            paused = first_paused(experiment, &nodes);
             await_outputs(experiment, &nodes, words, output, wanted, deadline, interval)?
         }
         Claim::Output(nodes, output) => {
             // A dead server prints nothing more, but what it has printed still counts against it.
             let is_eligible: Eligible = if wanted { SimulatedCluster::runs_program } else { |_, _| true };
             let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
+            paused = first_paused(experiment, &nodes);
             check_output(experiment, &nodes, output, *sense, deadline)?
         }
         Claim::OutputsEqual(targets) => {
@@ -258,6 +264,9 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
                     experiment.operations.expected_unanswered.insert(name.clone());
                 }
                 return Ok(());
+            }
+            if !matches!(claim, Claim::Alive(_)) {
+                paused = first_paused(experiment, servers.as_deref().unwrap_or_default());
             }
             // `await_claim` knows only that the claim failed. The finding needs the state that decided this.
             check_claim(experiment, claim, servers.as_deref())?
@@ -283,9 +292,17 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
     }
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
     let has_elections = claim.is_about_leaders() && experiment.settings.leader_command.is_none();
-    let hint = if has_elections { experiment.settings.timeout_hint() } else { None }.unwrap_or_default();
+    let hint = match paused {
+        _ if has_elections => experiment.settings.timeout_hint().unwrap_or_default(),
+        Some(node) => format!("\n  a paused node cannot respond; `resume {node}` first, or check only the others"),
+        None => String::new(),
+    };
     let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
     experiment.report_problem(Problem { exhibit, ..problem })
+}
+
+fn first_paused(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {
+    nodes.iter().copied().find(|node| experiment.cluster.is_paused(*node))
 }
 
 /// Returns the finding that a command did not fail, with its output.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NamedServices, NodeName, OutsideService};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
@@ -249,6 +250,17 @@ impl Command for RunProgram {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let spec = NodeSpec { services: experiment.settings.services.clone(), ..self.spec() };
+        // Not an error, because a program may have such an argument.
+        if self.network.is_none()
+            && let Some(network) = spec.words.iter().find_map(|word| word.strip_prefix("network="))
+            && ["ip", "dual", "localhost"].contains(&network)
+        {
+            let message = format!(
+                "`network={network}` is passed to the program; for the option, write `run \"COMMAND\" network={network}`, \
+                 or in YAML `- run: {{command: COMMAND, network: {network}}}`"
+            );
+            experiment.report_gap(Gap::warning(GapKind::Other, message))?;
+        }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();
         Ok(())
