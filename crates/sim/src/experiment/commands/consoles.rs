@@ -83,7 +83,7 @@ pub fn check_output(
     })?;
     for node in nodes {
         // On a terminal, programs flush each line, so silence is evidence.
-        let may_buffer = !experiment.cluster.spec_of(*node).is_some_and(|spec| spec.has_terminal(node.kind));
+        let may_buffer = !experiment.cluster.has_terminal(*node);
         let Some(output) = experiment.cluster.console_output(*node)? else { continue };
         output.note_check();
         if sense == ClaimSense::HoldsNot && may_buffer && output.all().end == 0 && !output.has_had_input() {
