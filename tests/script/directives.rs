@@ -104,7 +104,7 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
 fn a_late_warning_names_the_included_line_and_is_logged_once() {
     let folder = Folder::with(&[
         ("a", "cluster servers=3\ninclude b\nwait 1s\n"),
-        ("b", "drop write s1 -> s2\nrepeat 2\ndrop next 1 write s1 -> s3\nend\n"),
+        ("b", "drop write s1 -> s2\nrepeat 2\nloss s1 s3 5%\nend\n"),
     ]);
     let said = master(&folder, "a");
     for note in ["is at b:1, included at a:2", "ran 2 times, last at b:3, round 2 of 2"] {
@@ -113,7 +113,7 @@ fn a_late_warning_names_the_included_line_and_is_logged_once() {
     let path = folder.path().join("log");
     let log = fs::File::create(&path).unwrap();
     master_in(folder.path()).args(["-v", "scripts/a"]).stdout(log.try_clone().unwrap()).stderr(log).status().unwrap();
-    assert_eq!(fs::read_to_string(path).unwrap().matches("`drop write s1 -> s2`").count(), 1);
+    assert_eq!(fs::read_to_string(path).unwrap().matches("`drop`").count(), 1);
 }
 
 #[test]

@@ -3,7 +3,11 @@
 
 use crate::cluster::RunError;
 use crate::experiment::command::Statement;
+use crate::experiment::inspection::quoted;
 use crate::experiment::state::Experiment;
+
+/// The most commands that are listed after one message.
+const MAX_CANDIDATES: usize = 3;
 
 impl Experiment {
     /// Remembers the origin of a command, which may fail after later ones have begun.
@@ -21,26 +25,36 @@ impl Experiment {
         Some(format!("note: the command is at {}", self.origins.get(self.current()?)?.0))
     }
 
-    /// Returns such a note for an earlier command: the one that a message quotes, or else the only one of its line.
-    fn earlier_origin_note(&self, line: usize, message: &str) -> Option<String> {
-        let quoted = message.split('`').nth(1).and_then(|text| self.origins.get(&(line, text.to_owned())));
-        let mut of_line = self.origins.range((line, String::new())..(line + 1, String::new()));
-        let (origin, runs) = match (quoted, of_line.next(), of_line.next()) {
-            (Some(found), ..) | (None, Some((_, found)), None) => found,
-            _ => return None,
+    /// Returns notes on the earlier commands of a line that a message may be about: those with the name that it quotes,
+    /// or else the only one.
+    fn earlier_origin_notes(&self, line: usize, message: &str) -> Vec<String> {
+        let starting_with = |start: &str| -> Vec<_> {
+            let commands = self.origins.range((line, start.to_owned())..(line, format!("{start}{}", char::MAX)));
+            commands.take(MAX_CANDIDATES + 1).collect()
         };
-        Some(match runs {
-            1 => format!("note: the command is at {origin}"),
-            _ => format!("note: the command ran {runs} times, last at {origin}"),
-        })
+        let mut candidates = starting_with("");
+        if candidates.len() > 1 {
+            candidates = message.split('`').nth(1).map(starting_with).unwrap_or_default();
+        }
+        let mut notes = Vec::new();
+        for ((_, text), (origin, runs)) in candidates {
+            notes.push(match runs {
+                _ if notes.len() == MAX_CANDIDATES => "note: the line expands to more such commands".to_owned(),
+                1 => format!("note: `{}` is at {origin}", quoted(text)),
+                _ => format!("note: `{}` ran {runs} times, last at {origin}", quoted(text)),
+            });
+        }
+        notes
     }
 
     /// Prints a note after a message about this line. All commands of an included file have the same line, so
     /// `is_earlier` says if the message is known not to be about the current one.
     pub(super) fn print_origin(&self, line: usize, message: &str, is_earlier: bool) -> Result<(), RunError> {
         let is_current = !is_earlier && self.current().is_some_and(|(current, _)| *current == line);
-        let note = if is_current { self.origin_note() } else { self.earlier_origin_note(line, message) };
-        if let Some(((err, _), note)) = self.gaps.output.as_ref().zip(note) {
+        let Some((err, _)) = &self.gaps.output else { return Ok(()) };
+        let notes =
+            if is_current { Vec::from_iter(self.origin_note()) } else { self.earlier_origin_notes(line, message) };
+        for note in notes {
             err.line(note)?;
         }
         Ok(())
