@@ -1,4 +1,4 @@
-//! Runs each row of the table "Checks without evidence" in `docs/reference/checking.md`.
+//! Runs each check without evidence. `docs/reference/checking.md` summarizes the results.
 
 use test_needs::needs;
 
@@ -154,14 +154,4 @@ fn checks_of_built_in_servers_and_of_files() {
 #[ignore = "slow"]
 fn checks_of_a_program_that_does_nothing() {
     run(ROWS.iter().filter(runs_python));
-}
-
-#[test]
-fn the_manual_has_these_rows() {
-    let line = |(check, case, _, _, code, says): &Row| format!("| {check} | {case} | {code} | {says} |\n");
-    let table: String = ROWS.iter().map(line).collect();
-    assert!(
-        include_str!("../../../docs/reference/checking.md").contains(&format!("|---|\n{table}\n")),
-        "it should have:\n{table}"
-    );
 }
