@@ -4,6 +4,7 @@
 //! - `guard.rs` starts the program, and kills every process that the program leaves behind. `process_tree.rs` ends
 //!   nodes with the master. `command.rs` builds the command lines of guards and nodes.
 //! - `config.rs` passes a helper process its configuration, such as that in `supervisor_config.rs`.
+//!   `debug_link.rs` connects a supervisor to `master debug`.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -12,6 +13,7 @@
 
 mod command;
 mod config;
+pub mod debug_link;
 mod descriptors;
 mod emulated_mounts;
 mod guard;

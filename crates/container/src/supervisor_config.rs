@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::os::fd::RawFd;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
@@ -30,6 +31,8 @@ pub struct SupervisorConfig {
     pub step_limit_ms: u64,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
+    /// The inherited socket to `master debug`, if that looks at this node.
+    pub debug_link: Option<RawFd>,
     /// The options of the node's `run` line.
     pub options: NodeOptions,
     /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.

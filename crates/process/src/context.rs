@@ -9,6 +9,7 @@ use std::time::Duration;
 use splitbrain_host::features::HostFeature;
 use splitbrain_sim::cluster::{Interruption, Runtime};
 
+use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
@@ -27,6 +28,7 @@ pub(super) struct LaunchContext {
     pub planted_bug: Option<&'static str>,
     /// The number of this thread, if several threads execute runs at the same time.
     pub worker: Option<usize>,
+    pub debugger: Option<DebugHook>,
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
     /// The runtime of each program that has started, by its command line in the script.

@@ -140,7 +140,7 @@ impl Launcher {
         command.args(self.confining_command()?.into_iter().map(|word| folders.for_helper(word)));
         command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| folders.renamed(word)));
         command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
-        let config = encode_config(&folders.applied_to(self.supervisor_config(Some(network))));
+        let config = encode_config(&folders.applied_to(self.supervisor_config(Some(network), &mut command)?));
         let Some(emulated) = &folders.emulated else { return self.spawn_with_mounts(command, folders, &config) };
         let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.not_started());
         let directories = [open(0)?, open(1)?, open(2)?];
@@ -199,15 +199,25 @@ impl Launcher {
     fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
         let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.context.interruption.clone());
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
+        pipes.is_debugged = self.context.debugger.as_ref().is_some_and(|hook| hook.node == Some(self.name));
         pipes.log_length = log_length;
         pipes.log_tail = self.context.log_tail;
         Ok(pipes)
     }
 
-    fn supervisor_config(&self, network: Option<NetworkConfig>) -> SupervisorConfig {
+    fn supervisor_config(
+        &self,
+        network: Option<NetworkConfig>,
+        command: &mut Command,
+    ) -> Result<SupervisorConfig, SystemError> {
         let Beginning { now, date, seed, incarnation, .. } = self.beginning;
         let spec = self.program.spec_of(self.name).expect("a supervised node has a `run` line");
-        SupervisorConfig {
+        let debug_link = match &self.context.debugger {
+            Some(hook) => hook.link(self.name, incarnation, command)?,
+            None => None,
+        };
+        Ok(SupervisorConfig {
+            debug_link,
             name: self.name,
             now,
             date,
@@ -220,7 +230,7 @@ impl Launcher {
             network,
             emulated_mounts: None,
             disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
-        }
+        })
     }
 
     /// Returns the slot in which the process may wait for the next run.
@@ -264,8 +274,8 @@ impl Launcher {
         if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             diagnostic_log::pass_to(&mut command);
-            let configs =
-                encode_config(&GuardConfig::new(Guarded::Helper)) + &encode_config(&self.supervisor_config(None));
+            let configs = encode_config(&GuardConfig::new(Guarded::Helper))
+                + &encode_config(&self.supervisor_config(None, &mut command)?);
             return self.spawn(command, NodeProcess::Guard, &configs);
         }
         command.args(words);

@@ -15,7 +15,7 @@
 //!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //!   `log_tail.rs` reads the end of its log.
-//! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs.
+//! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
@@ -26,6 +26,7 @@
 mod activity;
 mod context;
 mod cpus;
+mod debugging;
 mod file_times;
 mod hash_seed;
 mod idle;
@@ -54,6 +55,7 @@ mod watchdog;
 
 pub use context::TimeMode;
 pub use cpus::keep_to_processor;
+pub use debugging::DebugHook;
 pub use launcher::{Confinement, fix_environment};
 pub use log_tail::last_lines;
 pub use moved_files::SAVED_FILES;

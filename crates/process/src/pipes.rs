@@ -73,6 +73,8 @@ pub struct NodePipes {
     given_length: usize,
     watchdog: Rc<Watchdog>,
     interruption: Interruption,
+    /// Whether a debugger may stop it. Only its supervisor then knows which time counts towards the step limit.
+    pub is_debugged: bool,
     /// Whether [`NodePipes::close`] has killed the process.
     is_ended: bool,
     /// What the program did when it was last silent for long, in this exchange.
@@ -114,6 +116,7 @@ impl NodePipes {
             given_length: 0,
             watchdog,
             interruption,
+            is_debugged: false,
             is_ended: false,
             activity: Activity::Waits,
             listener: None,
@@ -300,7 +303,9 @@ impl NodePipes {
 
     /// See [`WallClockProgram::poll_listener`](splitbrain_sim::cluster::WallClockProgram::poll_listener).
     pub fn poll_listener(&mut self) -> Result<(), ProtocolError> {
-        if let Some(monitor) = self.listener.as_mut() {
+        if !self.is_debugged
+            && let Some(monitor) = self.listener.as_mut()
+        {
             monitor.poll(has_unread(self.input.as_ref()))?;
         }
         Ok(())
@@ -345,7 +350,9 @@ impl NodePipes {
     /// # Errors
     /// The node is dead, or has closed its input.
     pub fn send_rest(&mut self, rest: &[u8]) -> Result<(), ProtocolError> {
-        self.watchdog.begin(self.name, self.process);
+        if !self.is_debugged {
+            self.watchdog.begin(self.name, self.process);
+        }
         self.activity = Activity::Waits;
         self.write(rest)
     }

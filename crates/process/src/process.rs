@@ -35,6 +35,7 @@ use splitbrain_sim::cluster::{
 
 use crate::context::{LaunchContext, TimeMode};
 use crate::cpus::{on_all_cpus, pin_to_current_cpu, pin_to_nth_cpu, unpin};
+use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::launcher::{Confinement, Launcher, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
@@ -133,6 +134,13 @@ impl Processes {
     #[must_use]
     pub fn confined_by(self, confinement: Rc<dyn Confinement>) -> Self {
         Self { confinement: Some(confinement), ..self }
+    }
+
+    /// Connects supervisors to a debugger.
+    #[must_use]
+    pub fn debugged_by(mut self, hook: DebugHook) -> Self {
+        self.context.debugger = Some(hook);
+        self
     }
 
     /// Plants a bug in built-in servers: one of `planted::BUGS` in splitbrain-explore.

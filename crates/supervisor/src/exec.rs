@@ -10,7 +10,7 @@ use nix::sys::ptrace;
 
 use crate::abi::{Address, AuxvEntry, NULL, PAGE_BYTES};
 use crate::ids::{Pid, Tid};
-use crate::instructions::trap_cpuid_and_jump;
+use crate::instructions::{SYSCALL, trap_cpuid_and_jump};
 use crate::maps::mapping_at;
 use crate::memory::AddressSpace;
 use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
@@ -56,6 +56,9 @@ impl Supervisor {
             self.streams.set_stdin_blocking(!is_go)?;
         }
         let process = &mut self.tasks[pid];
+        if let Some(debugger) = &mut self.debugger {
+            debugger.remove_image(process.virtual_pid);
+        }
         process.has_go_filter |= is_go && !process.has_execed();
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
         (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
@@ -116,7 +119,6 @@ impl Supervisor {
     /// If the kernel has put the stack at a random address, maps another one where it would otherwise be, because glibc
     /// derives the names of temporary files from a stack address. Returns the distance between the two.
     fn map_fixed_stack(&mut self, tid: Tid, memory: &AddressSpace, used: Range<Address>) -> io::Result<u64> {
-        const SYSCALL: [u8; 2] = [0x0f, 0x05];
         let shift = STACK_TOP.saturating_sub(used.end);
         let [max_bytes, _] = self.tasks.process_of(tid).limits.0[libc::RLIMIT_STACK as usize];
         if shift < max_bytes.saturating_add(STACK_MARGIN) {

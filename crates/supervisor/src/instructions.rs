@@ -6,6 +6,7 @@
 
 use std::io;
 
+use iced_x86::{Decoder, DecoderOptions};
 use rustix::process::{TimeStampCounterReadability, set_time_stamp_counter_readability};
 
 use crate::abi::Address;
@@ -15,6 +16,8 @@ use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 
+pub const INT3: u8 = 0xcc;
+pub const SYSCALL: [u8; 2] = [0x0f, 0x05];
 const RDTSC: &[u8] = &[0x0f, 0x31];
 const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
 const CPUID: &[u8] = &[0x0f, 0xa2];
@@ -37,6 +40,22 @@ pub fn trap_cpuid_and_jump(entry: Address) -> Vec<u8> {
         0xff, 0x25, 0x00, 0x00, 0x00, 0x00, // jmp [rip]
     ];
     [CODE, &entry.to_le_bytes()].concat()
+}
+
+/// Returns the length of the instruction with which some code ends. The code may begin in the middle of another one.
+///
+/// Instructions cannot be decoded backwards. But decoders that start at different offsets soon agree, so they vote.
+pub fn length_of_last_instruction(code: &[u8]) -> Option<usize> {
+    const VOTERS: usize = 32;
+    let mut votes = Vec::new();
+    for start in 0..code.len().min(VOTERS) {
+        if let Some(last) = Decoder::new(64, &code[start..], DecoderOptions::NONE).into_iter().last()
+            && !last.is_invalid()
+        {
+            votes.push(last.len());
+        }
+    }
+    votes.iter().copied().max_by_key(|length| votes.iter().filter(|vote| *vote == length).count())
 }
 
 impl Supervisor {
@@ -93,6 +112,18 @@ fn mask_cpuid(leaf: u32, subleaf: u32, [eax, ebx, ecx, edx]: [u32; 4]) -> [u32; 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_last_instruction_is_found_wherever_the_code_begins() {
+        // The bytes of `syscall` are also the end of the second instruction.
+        let instructions: [&[u8]; 4] = [&[0x48, 0x89, 0x07], &[0xb8, 0, 0, 0x0f, 0x05], &SYSCALL, &[0x55]];
+        for count in 40..44 {
+            let code = instructions.repeat(11)[..=count].concat();
+            for start in 0..11 {
+                assert_eq!(length_of_last_instruction(&code[start..]), Some(instructions[count % 4].len()));
+            }
+        }
+    }
 
     #[test]
     fn cpuid_hides_random_instructions_and_the_number_of_the_cpu() {

@@ -29,11 +29,12 @@
 //! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces |
 //! | `probes.rs` | finds out what the host lets a supervisor do |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
+//! | `debugger/` | stops a process for `master debug` |
 //! | `diagnostics.rs` | values in the diagnostic log |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
-//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
+//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `debug_registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
@@ -47,6 +48,8 @@ mod action;
 mod assertions;
 mod clock;
 mod cpu_time;
+mod debug_registers;
+mod debugger;
 mod descriptors;
 mod diagnostics;
 mod disk;

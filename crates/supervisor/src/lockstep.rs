@@ -82,6 +82,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         };
         let now = now.unwrap_or(0);
         supervisor.follow_date(now * MICROSECOND, date);
+        if let Some(debugger) = &mut supervisor.debugger {
+            debugger.begin_step(step);
+        }
         if src != CLOCK {
             supervisor.wake_syscall_loops();
         }
@@ -186,6 +189,9 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
         }
     } else {
         supervisor.start_program(argv, [input.into(), output.into()])?;
+    }
+    if let Some(link) = config.debug_link {
+        supervisor.connect_debugger(link, incarnation)?;
     }
     Ok(supervisor)
 }

@@ -171,8 +171,16 @@ pub fn fdinfo_field(pid: Pid, fd: Fd, name: &str) -> Option<String> {
 
 /// Returns whether a process has installed a handler for a signal.
 pub fn has_handler(pid: Pid, signal: Signal) -> bool {
-    let caught = proc_field(&format!("/proc/{pid}/status"), "SigCgt:");
-    caught.and_then(|mask| u64::from_str_radix(&mask, 16).ok()).is_some_and(|mask| signal.is_in(mask))
+    is_in_status_set(pid, "SigCgt:", signal)
+}
+
+pub fn is_ignored(pid: Pid, signal: Signal) -> bool {
+    is_in_status_set(pid, "SigIgn:", signal)
+}
+
+fn is_in_status_set(pid: Pid, field: &str, signal: Signal) -> bool {
+    let set = proc_field(&format!("/proc/{pid}/status"), field);
+    set.and_then(|mask| u64::from_str_radix(&mask, 16).ok()).is_some_and(|mask| signal.is_in(mask))
 }
 
 fn proc_field(path: &str, name: &str) -> Option<String> {

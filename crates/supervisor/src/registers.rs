@@ -61,6 +61,16 @@ impl Registers {
         })
     }
 
+    /// Returns the fields in their order.
+    #[rustfmt::skip]
+    pub fn to_words(self) -> [u64; 27] {
+        let it = self.0;
+        [
+            it.r15, it.r14, it.r13, it.r12, it.rbp, it.rbx, it.r11, it.r10, it.r9, it.r8, it.rax, it.rcx, it.rdx, it.rsi,
+            it.rdi, it.orig_rax, it.rip, it.cs, it.eflags, it.rsp, it.ss, it.fs_base, it.gs_base, it.ds, it.es, it.fs, it.gs,
+        ]
+    }
+
     pub fn store(self, tid: Tid) -> nix::Result<()> {
         ptrace::setregs(tid.as_pid(), self.0)
     }
@@ -152,6 +162,11 @@ impl Registers {
 
     pub fn was_interrupted(&self) -> bool {
         self.number() >= 0 && is_interruption(self.result())
+    }
+
+    /// Returns whether the kernel has yet to decide between a restart of the syscall and `EINTR`.
+    pub fn awaits_restart(&self) -> bool {
+        self.was_interrupted() && self.result() != failure(Errno::INTR)
     }
 
     /// Returns whether both have the same instruction pointer and stack pointer.

@@ -13,6 +13,9 @@ use crate::tracing::{Resumption, Until, WaitStatus, wait_for};
 impl Supervisor {
     /// Runs a thread until it stops as requested, or exits. Stops that only an observer has caused stay hidden.
     pub fn run_thread(&mut self, tid: Tid, resumption: Resumption) -> io::Result<WaitStatus> {
+        if self.debugger.is_some() {
+            return self.run_debugged(tid, resumption);
+        }
         self.run_to_ptrace_stop(tid, resumption)
     }
 

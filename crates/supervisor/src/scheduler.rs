@@ -43,6 +43,7 @@ impl Supervisor {
         self.begin_step(start)?;
         let deadline = self.run_threads(start);
         self.inodes.end_step();
+        self.debug_end_of_step();
         if let Ok(deadline) = deadline {
             log::debug!(target: TIME, "the step is over; waits {}", shown_deadline(deadline));
         }
@@ -145,6 +146,7 @@ impl Supervisor {
         }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
         let (syscall, ticket, poll_counts, cost) = (wait.syscall, wait.ticket, self.clock.polls, self.run_queue.cost);
+        let moment = self.debugger.as_ref().map(|debugger| debugger.moment);
         let resume = match wait.stop {
             Stop::SyscallEntry => {
                 self.tasks[tid].interrupted = Some(wait);
@@ -162,6 +164,9 @@ impl Supervisor {
             // The program cannot have noticed the attempt, and how many there are depends on the kernel.
             self.clock.polls = poll_counts;
             self.run_queue.cost = cost;
+            if let Some((debugger, moment)) = self.debugger.as_mut().zip(moment) {
+                debugger.moment = moment;
+            }
         }
         Ok(has_progressed)
     }

@@ -101,6 +101,7 @@ impl Supervisor {
             disk: None,
             namespaces: None,
             data_directory: None,
+            debugger: None,
             spin: NodeSpin::default(),
             stalls: None,
             watchdog: Watchdog::start(step_limit_ms),

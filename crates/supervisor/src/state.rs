@@ -13,6 +13,7 @@ use crate::abi::{Address, NULL, Plain, Timespec};
 use crate::action::Resume;
 use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
+use crate::debugger::state::Debugger;
 use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::inodes::Inodes;
@@ -75,6 +76,8 @@ pub struct Supervisor {
     pub namespaces: Option<EmulatedNamespaces>,
     /// The path by which the supervisor reaches `{data}`.
     pub data_directory: Option<PathBuf>,
+    /// `None` unless `master debug` looks at this node.
+    pub debugger: Option<Box<Debugger>>,
     pub spin: NodeSpin,
     /// `None` unless the script has the option `threads`.
     pub stalls: Option<Stalls>,

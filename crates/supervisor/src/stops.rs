@@ -40,6 +40,7 @@ impl Supervisor {
             if self.network.is_none() {
                 self.streams.may_have_output = true;
             }
+            self.begin_moment(tid, &resume);
             next = match self.await_stop(tid, &resume)? {
                 None => break,
                 Some(ThreadStop::Syscall(syscall)) if is_over => Some(Resume::WithRegisters(syscall.rewound())),

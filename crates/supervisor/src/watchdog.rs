@@ -22,6 +22,8 @@ use crate::ids::{Pid, Tid};
 /// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
+/// A spin loop that gdb steps through uses almost no user CPU time, and would not be probed for long.
+const DEBUGGER_STOPS_PER_INTERRUPT: u64 = 5_000;
 
 /// When a thread that runs is interrupted. Both are user CPU times of its process, so that a long
 /// syscall, which a signal might cut short, is left alone.
@@ -47,6 +49,7 @@ struct Watched {
     has_interrupted: bool,
     has_ended_sleep: bool,
     is_over_limit: bool,
+    is_paused: bool,
     long_run: Option<LongRun>,
 }
 
@@ -58,6 +61,8 @@ struct LongRun {
     last_user_time: Duration,
     /// The user CPU time from which [`Trigger::after`] counts.
     user_time: Duration,
+    /// How often a debugger has stopped it since then.
+    debugger_stops: u64,
 }
 
 impl Watchdog {
@@ -77,6 +82,21 @@ impl Watchdog {
 
     pub fn on_stop(&self) {
         self.lock().running = None;
+    }
+
+    /// Leaves the running tracee alone until [`Self::restart_limit`].
+    pub fn pause(&self) {
+        self.lock().is_paused = true;
+    }
+
+    /// Gives the running tracee its whole limit again, because a debugger has taken some of it.
+    pub fn restart_limit(&self) {
+        let mut watched = self.lock();
+        watched.is_paused = false;
+        if let Some(run) = &mut watched.long_run {
+            run.start = Instant::now();
+            run.debugger_stops += 1;
+        }
     }
 
     /// Allows one interrupt while `wait` runs. Returns its result, and whether the interrupt was sent.
@@ -111,6 +131,7 @@ impl Watchdog {
             let has_resumed = std::mem::replace(&mut last_resumes, watched.resumes) != watched.resumes;
             interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             match watched.running {
+                Some(_) if watched.is_paused && !has_resumed => {}
                 Some((pid, tid)) if !has_resumed => watched.check(pid, tid, limit, cpu_limit_ms),
                 _ => watched.long_run = None,
             }
@@ -127,13 +148,18 @@ impl Watched {
             first_cpu_ms: None,
             last_user_time: user_time,
             user_time,
+            debugger_stops: 0,
         });
         // Reading `/proc` would cost a program that computes several percent, and such a program does not sleep.
         let has_computed = std::mem::replace(&mut run.last_user_time, user_time) != user_time;
         let status = if !has_computed || cpu_limit_ms.is_some() { status_of(tid) } else { None };
         let used_ms = status.map(|it| it.processor_ms.saturating_sub(*run.first_cpu_ms.get_or_insert(it.processor_ms)));
         self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
-        let is_due = |it: &mut Trigger| self.is_over_limit || user_time >= it.not_before.max(run.user_time + it.after);
+        let is_due = |it: &mut Trigger| {
+            self.is_over_limit
+                || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT
+                || user_time >= it.not_before.max(run.user_time + it.after)
+        };
         // Sending fails only if the thread has exited.
         if status.is_some_and(|status| status.state == 'S') {
             log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");
@@ -143,6 +169,7 @@ impl Watched {
             log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, because it computes for long");
             self.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
             run.user_time = user_time;
+            run.debugger_stops = 0;
         }
     }
 }

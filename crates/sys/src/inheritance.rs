@@ -1,6 +1,6 @@
 //! Controls what a program inherits across `execve`: open fds, the session and ignored signals.
 
-use std::os::fd::{BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::{io, mem, ptr};
@@ -10,8 +10,8 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::libc;
 
 /// Lets the process of `command`, and no other child, inherit an fd under the same number.
-pub fn pass_fd(command: &mut Command, fd: BorrowedFd<'static>) {
-    let keep_open = move || Ok(fcntl(fd, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)?);
+pub fn pass_fd(command: &mut Command, fd: impl AsFd + Send + Sync + 'static) {
+    let keep_open = move || Ok(fcntl(&fd, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)?);
     // SAFETY: `fcntl` is async-signal-safe, and the closure does not allocate.
     unsafe { command.pre_exec(keep_open) };
 }

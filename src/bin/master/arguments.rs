@@ -1,6 +1,7 @@
 //! The command line of `master`.
 
 mod crashes;
+mod debug;
 mod explore;
 mod grade;
 mod maelstrom;
@@ -16,6 +17,7 @@ use clap_complete::Shell;
 use splitbrain_sim::experiment::HELP_WIDTH;
 
 pub use crashes::CrashesArguments;
+pub use debug::DebugArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
 pub use grade::GradeArguments;
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
@@ -94,6 +96,8 @@ If the editor takes a server's name for a misspelled command, write:
     Replay(ReplayArguments),
     /// Show a run as a diagram of delivered messages, lost messages and state changes.
     Show(ShowArguments),
+    /// Open gdb on a node, by default at the first failure of a script, while the rest of the cluster stands still.
+    Debug(DebugArguments),
     /// Search for a sequence of faults (such as partitions and crashes) that makes a correctness check fail, then
     /// shrink that sequence to a short script.
     Explore(ExploreArguments),

@@ -10,6 +10,7 @@ mod common;
 mod compare;
 mod completions;
 mod crashes;
+mod debug;
 mod doctor;
 mod explore;
 mod explore_scope;
@@ -94,6 +95,7 @@ fn main() -> ExitCode {
             Some(scope) => explore_scope::explore_scope(scope, &arguments),
             None => explore::explore(&arguments),
         },
+        Some(MasterCommand::Debug(arguments)) => debug::debug(arguments),
         Some(MasterCommand::Crashes(arguments)) => crashes::crashes(&arguments),
         Some(MasterCommand::Check(arguments)) => check::check(&arguments),
         Some(MasterCommand::History(arguments)) => history::history(&arguments),

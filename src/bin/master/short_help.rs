@@ -79,6 +79,17 @@ const COMMON: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "master debug",
+        &[
+            ("at", "Stop at a time (2.5s), a line (8) or the `start`"),
+            ("process", "Look at the process with this name or pid"),
+            ("core", "Write a core file instead"),
+            ("shell", "Open a shell in a copy of the node's files"),
+            ("listen", "Serve an editor on this Unix socket"),
+            SEED,
+        ],
+    ),
+    (
         "master run",
         &[
             SEED,

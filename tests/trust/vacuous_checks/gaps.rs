@@ -193,6 +193,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         "schema",
         "history",
         "help",
+        "debug",
         "doctor",
         "completions",
         "man",

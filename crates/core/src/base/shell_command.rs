@@ -13,7 +13,7 @@ use crate::base::is_printable;
 
 /// The subcommands of `master`. A test compares them with its help.
 const SUBCOMMANDS: &str = "run init fmt test grade compare replay show explore crashes check history maelstrom \
-    help doctor completions man node schema";
+    help doctor completions man node schema debug";
 
 /// A command line for a POSIX shell.
 #[derive(Clone, Debug)]

@@ -23,7 +23,13 @@ impl TraceHash {
     /// Returns the hash of all events so far, as 32 hexadecimal digits.
     #[must_use]
     pub fn text(&self) -> String {
-        format!("{:032x}", self.state.borrow().digest128())
+        format!("{:032x}", self.value())
+    }
+
+    /// Returns the hash of all events so far.
+    #[must_use]
+    pub fn value(&self) -> u128 {
+        self.state.borrow().digest128()
     }
 }
 

@@ -17,6 +17,7 @@ use splitbrain_sys::ptrace::{set_sigmask, sigmask};
 
 use crate::abi::Address;
 use crate::ids::Tid;
+use crate::instructions::SYSCALL;
 use crate::memory::AddressSpace;
 use crate::registers::{RED_ZONE, Registers};
 use crate::state::Supervisor;
@@ -28,7 +29,6 @@ const MAX_BACKTRACE_STOPS: usize = 100_000;
 const MAX_BACKTRACE_BYTES: usize = 256 * 1024;
 /// The CPU time that the copy gets for each part of its backtrace.
 const BACKTRACE_LIMIT: Trigger = Trigger { after: Duration::from_millis(200), not_before: Duration::ZERO };
-const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 
 /// How a runtime is made to print the stack of the running thread.
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ impl Supervisor {
     /// so an ordinary `wait` does not see it.
     fn fork_thread(&self, tid: Tid, registers: Registers) -> io::Result<Option<Tid>> {
         let instruction = self.tasks[tid].last_syscall_address;
-        let is_usable = self.tasks.process_of(tid).memory.peek_bytes(instruction, 2) == SYSCALL_INSTRUCTION;
+        let is_usable = self.tasks.process_of(tid).memory.peek_bytes(instruction, 2) == SYSCALL;
         // A `SIGSTOP` cannot be blocked, and the kernel restarts an interrupted syscall only from this stop.
         let has_stop_pending =
             self.spin.interrupted.contains(&tid) || !self.tasks.process_of(tid).expired_timers.is_empty();

@@ -4,14 +4,13 @@
 //! steps stand in for them. Any syscall ends a probe, since a loop with one is not known to be a cycle.
 
 use std::io;
-use std::mem::offset_of;
 use std::time::Duration;
 
 use nix::libc;
-use nix::sys::ptrace;
 use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
+use crate::debug_registers;
 use crate::ids::Tid;
 use crate::registers::{RED_ZONE, Registers};
 use crate::spin::cpython::without_bookkeeping;
@@ -28,7 +27,6 @@ const MAX_CHANGING_WORDS: usize = 64;
 const MAX_STEPS_PER_HIT: usize = 10_000;
 /// The first two debug registers are for a probe.
 const SITE_REGISTER: usize = 2;
-const CONTROL_REGISTER: usize = 7;
 /// How far below that the calls of CPython leave data behind.
 const DEAD_STACK_BYTES: u64 = 16 * 1024;
 
@@ -250,14 +248,10 @@ fn general_registers(Registers(all): &Registers) -> GeneralRegisters {
 
 /// Makes a thread trap before it executes the instructions at these addresses, and at no others.
 pub fn set_debug_registers(tid: Tid, of_probe: &[Address], site: Option<Address>) -> nix::Result<()> {
-    let set = |register: usize, value: u64| {
-        let offset = offset_of!(libc::user, u_debugreg) + register * size_of::<u64>();
-        ptrace::write_user(tid.as_pid(), offset as ptrace::AddressType, value.cast_signed())
-    };
     let mut enabled = 0;
     for (register, address) in of_probe.iter().copied().enumerate().chain(site.map(|site| (SITE_REGISTER, site))) {
-        set(register, address)?;
-        enabled |= 1 << (2 * register);
+        debug_registers::write(tid, register, address)?;
+        enabled |= debug_registers::enable_bit(register);
     }
-    set(CONTROL_REGISTER, enabled)
+    debug_registers::write(tid, debug_registers::CONTROL, enabled)
 }

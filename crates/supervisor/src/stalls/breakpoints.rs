@@ -12,6 +12,7 @@ use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
 use crate::ids::{Pid, Tid};
+use crate::instructions::INT3;
 use crate::maps::{Mapping, code_mappings};
 use crate::registers::Registers;
 use crate::stalls::code_file::CodeFile;
@@ -21,7 +22,6 @@ use crate::stalls::state::{Breakpoints, CodeSite};
 use crate::state::Supervisor;
 use crate::tracing::{Sequel, Signal, TraceEvent, Until, WaitStatus};
 
-const INT3: u8 = 0xcc;
 /// With this flag an instruction does not trigger a debug register of `spin/` a second time.
 const RESUME_FLAG: u64 = 1 << 16;
 
@@ -95,6 +95,24 @@ impl Supervisor {
         Ok(!sites.is_empty()
             && ptrace::getsiginfo(tid.as_pid())?.si_code == libc::SI_KERNEL
             && sites.contains_key(&Registers::of(tid)?.0.rip.wrapping_sub(1)))
+    }
+
+    pub fn has_stall_breakpoint(&self, tid: Tid, address: Address) -> bool {
+        let process = self.tasks.process_of(tid);
+        process.breakpoints.sites.contains_key(&address) && process.memory.peek(address) == Some(INT3)
+    }
+
+    /// Reads memory as far as it is mapped, and as it would be without stalls.
+    pub fn read_without_breakpoints(&self, tid: Tid, start: Address, length: usize) -> Vec<u8> {
+        let process = self.tasks.process_of(tid);
+        let mut bytes = process.memory.peek_bytes(start, length);
+        for (address, site) in process.breakpoints.sites.range(start..start + bytes.len() as u64) {
+            let byte = &mut bytes[(address - start) as usize];
+            if *byte == INT3 {
+                *byte = site.first_byte;
+            }
+        }
+        bytes
     }
 
     /// Takes back a breakpoint that the step into a signal handler has executed, because the signal was ignored or

@@ -18,7 +18,7 @@
 
 mod breakpoints;
 mod callers;
-mod code_file;
+pub mod code_file;
 mod go_functions;
 pub mod node;
 mod policy;

@@ -141,7 +141,7 @@ fn earlier_revisions() -> impl TypedValueParser<Value = Revision> {
 }
 
 /// Parses the name of a notation of scripts.
-fn notations() -> impl TypedValueParser<Value = Notation> {
+pub(super) fn notations() -> impl TypedValueParser<Value = Notation> {
     let names = PossibleValuesParser::new(Notation::ALL.map(|notation| notation.to_string()));
     names.map(|name| Notation::named(&name).expect("one of these names"))
 }

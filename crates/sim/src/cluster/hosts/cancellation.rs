@@ -14,6 +14,8 @@ const ALLOWED: u8 = 1;
 const REQUESTED: u8 = 2;
 /// The command has noticed Ctrl-C, and leaves out the rest of its work.
 const NOTICED: u8 = 3;
+/// Ctrl-C is meant for a child that uses the terminal.
+const DELEGATED: u8 = 4;
 
 /// Whether the current command is cancelled. Clones share the state.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +27,11 @@ impl Cancellation {
         self.0.store(ALLOWED, Ordering::Release);
     }
 
+    /// Leaves every Ctrl-C to a child process, such as gdb.
+    pub fn delegate(&self) {
+        self.0.store(DELEGATED, Ordering::Release);
+    }
+
     /// Lets Ctrl-C end the run again. Returns whether the command has left out a part of its work.
     #[must_use]
     pub fn forbid(&self) -> bool {
@@ -34,7 +41,7 @@ impl Cancellation {
     /// Returns whether Ctrl-C has come for the current command.
     #[must_use]
     pub fn is_requested(&self) -> bool {
-        self.0.load(Ordering::Acquire) >= REQUESTED
+        matches!(self.0.load(Ordering::Acquire), REQUESTED | NOTICED)
     }
 
     /// Returns whether the command is cancelled. If so, the caller has to leave out the rest of its work.
@@ -49,7 +56,7 @@ impl Cancellation {
 
     /// Returns whether Ctrl-C would cancel a command now.
     pub fn is_allowed(&self) -> bool {
-        self.0.load(Ordering::Acquire) == ALLOWED
+        matches!(self.0.load(Ordering::Acquire), ALLOWED | DELEGATED)
     }
 
     /// Cancels the command, unless it has ended meanwhile.

@@ -1,0 +1,187 @@
+//! Runs a thread of the debugged process, and hides the ptrace stops that only the debugger needs.
+//!
+//! A trap decides nothing: it only returns control. Each reason to stop is checked just before the thread continues
+//! with its own code, so it does not matter whether a breakpoint, a stall or a probe of `spin/` has brought it there.
+//!
+//! Breakpoints are in memory only between two syscalls. So no `fork` copies one, and no other module sees one.
+
+use std::io;
+
+use nix::libc;
+use nix::sys::ptrace;
+use splitbrain_container::debug_link::DebugStopCause;
+use splitbrain_sys::ptrace::set_sigmask;
+
+use crate::abi::Address;
+use crate::debugger::watching::WatchRegisters;
+use crate::ids::{Tid, VirtualPid};
+use crate::instructions::{INT3, SYSCALL};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::tracing::{Resumption, Signal, Until, WaitStatus, blocked_signals, is_in_syscall};
+
+const PUSHF: u8 = 0x9c;
+const TRAP_FLAG: u64 = 1 << 8;
+
+impl Supervisor {
+    /// Does what [`Self::run_thread`] promises.
+    pub fn run_debugged(&mut self, tid: Tid, mut wanted: Resumption) -> io::Result<WaitStatus> {
+        while self.is_debugged(tid) {
+            self.debugger_mut().poll_interrupt();
+            if !self.debugger().is_observing() {
+                self.debugger_mut().arrivals.remove(&tid);
+                break;
+            }
+            match self.run_observed(tid, wanted)? {
+                Some(WaitStatus::PtraceSyscall(_)) if wanted.until != Until::Syscall => {}
+                Some(status) => return Ok(status),
+                None => self.watchdog.restart_limit(),
+            }
+            wanted.signal = Signal::NONE;
+        }
+        self.run_to_ptrace_stop(tid, wanted)
+    }
+
+    /// Runs a thread to its next ptrace stop. Returns that, unless it is a trap of the debugger.
+    fn run_observed(&mut self, tid: Tid, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
+        let registers = Registers::of(tid)?;
+        let address = registers.0.rip;
+        let until = if wanted.until == Until::Instruction { wanted.until } else { Until::Syscall };
+        if wanted.signal != Signal::NONE {
+            return self.run_code(tid, address, Resumption { until, ..wanted });
+        }
+        let is_rewound = self.tasks[tid]
+            .interrupted
+            .as_ref()
+            .is_some_and(|wait| wait.syscall.rewound().has_same_rip_and_rsp(&registers));
+        if is_in_syscall(tid) || registers.awaits_restart() {
+            self.debugger_mut().arrivals.insert(tid, registers.rewound().0.rip);
+        } else if !is_rewound {
+            self.stop_before_instruction(tid, address);
+            self.debugger_mut().has_run_code = true;
+            // A single step over `syscall` would leave the trap flag in r11.
+            if self.tasks.process_of(tid).memory.peek_bytes(address, SYSCALL.len()) != SYSCALL {
+                return self.run_code(tid, address, until.into());
+            }
+        }
+        self.run_to_ptrace_stop(tid, until.into()).map(Some)
+    }
+
+    fn stop_before_instruction(&mut self, tid: Tid, address: Address) {
+        self.stop_if_changed(tid);
+        self.stop_if_reached(tid);
+        self.stop_if_step_is_blocked(tid);
+        // A stall comes first. Otherwise it would hold the thread while gdb steps over its breakpoint.
+        if self.has_stall_breakpoint(tid, address) || self.debugger_mut().arrivals.insert(tid, address) == Some(address)
+        {
+            return;
+        }
+        let id = self.tasks[tid].virtual_tid.0;
+        let ends_step = self
+            .debugger()
+            .plan
+            .step
+            .as_ref()
+            .is_some_and(|(thread, range)| *thread == id && !range.contains(&address));
+        if ends_step || self.only_thread().is_none_or(|only| only == tid) && self.is_active_breakpoint(tid, address) {
+            self.stop_for_debugger(tid, DebugStopCause::Arrived);
+        }
+    }
+
+    pub(super) fn stop_if_reached(&mut self, tid: Tid) {
+        self.debugger_mut().poll_interrupt();
+        if self.debugger().has_reached_goal() {
+            self.stop_for_debugger(tid, DebugStopCause::Reached);
+        }
+    }
+
+    /// While gdb steps over a breakpoint, it listens to no other thread. So that step ends before `next` runs.
+    fn stop_if_step_is_blocked(&mut self, next: Tid) {
+        if let Some(stepping) = self.only_thread()
+            && stepping != next
+            && let Some((_, range)) = &self.debugger().plan.step
+            && self.registers_of(stepping).is_some_and(|registers| !range.contains(&registers.0.rip))
+        {
+            self.stop_for_debugger(stepping, DebugStopCause::StepBlocked);
+        }
+    }
+
+    fn only_thread(&self) -> Option<Tid> {
+        self.tasks.real_tid(VirtualPid(self.debugger().plan.only_thread?))
+    }
+
+    fn is_active_breakpoint(&self, tid: Tid, address: Address) -> bool {
+        let code = self.debugger().plan.breakpoints.get(&address);
+        code.is_some_and(|code| self.read_without_breakpoints(tid, address, code.len()) == *code)
+    }
+
+    /// Runs the program's own code from an address, with the traps of the plan.
+    fn run_code(&mut self, tid: Tid, address: Address, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
+        let (pid, plan) = (self.tasks[tid].pid, &self.debugger().plan);
+        let is_stepping = wanted.until == Until::Instruction
+            || plan.breakpoints.contains_key(&address)
+            || plan.step.as_ref().is_some_and(|(thread, _)| *thread == self.tasks[tid].virtual_tid.0);
+        let watch = WatchRegisters::set(tid, &plan.watched)?;
+        let replaced = if is_stepping { Vec::new() } else { self.insert_breakpoints(tid) };
+        let mask = blocked_signals(tid);
+        let until = if is_stepping { Until::Instruction } else { wanted.until };
+        let status = self.run_to_ptrace_stop(tid, Resumption { until, ..wanted })?;
+        let Ok(mut registers) = Registers::of(tid) else { return Ok(Some(status)) };
+        for (address, byte) in &replaced {
+            // A JIT compiler may have replaced the code.
+            if self.tasks[pid].memory.peek(*address) == Some(INT3) {
+                self.tasks[pid].memory.poke(*address, byte);
+            }
+        }
+        let has_hit_spin = watch.clear()?;
+        if !is_stepping || registers.0.rip != address {
+            self.debugger_mut().arrivals.remove(&tid);
+        }
+        if status != WaitStatus::Stopped(tid, Signal::SIGTRAP) || wanted.until == Until::Instruction {
+            return Ok(Some(status));
+        }
+        match ptrace::getsiginfo(tid.as_pid())?.si_code {
+            libc::SI_KERNEL if replaced.iter().any(|(address, _)| address + 1 == registers.0.rip) => {
+                registers.0.rip -= 1;
+                registers.store(tid)?;
+            }
+            libc::TRAP_TRACE if is_stepping && !has_hit_spin => self.hide_pushed_trap_flag(tid, address, &registers),
+            libc::TRAP_HWBKPT if !has_hit_spin => {}
+            // The kernel reports the entry into a signal handler like this.
+            libc::SIGTRAP if is_stepping => {}
+            _ => return Ok(Some(status)),
+        }
+        // The kernel unblocks the signal of a trap.
+        if Signal::SIGTRAP.is_in(mask) {
+            set_sigmask(tid.as_pid(), blocked_signals(tid) | mask)?;
+        }
+        Ok(None)
+    }
+
+    /// Returns the bytes that the breakpoints have replaced.
+    fn insert_breakpoints(&self, tid: Tid) -> Vec<(Address, u8)> {
+        let memory = &self.tasks.process_of(tid).memory;
+        let mut replaced = Vec::new();
+        // In ascending order, no breakpoint changes the code of one that follows.
+        for &address in self.debugger().plan.breakpoints.keys() {
+            if self.is_active_breakpoint(tid, address)
+                && let Some(byte) = memory.peek::<u8>(address).filter(|byte| *byte != INT3)
+            {
+                memory.poke(address, &INT3);
+                replaced.push((address, byte));
+            }
+        }
+        replaced
+    }
+
+    /// A later `popf` would turn single steps on again, as when Go preempts a goroutine.
+    fn hide_pushed_trap_flag(&self, tid: Tid, executed: Address, Registers(after): &Registers) {
+        let memory = &self.tasks.process_of(tid).memory;
+        if after.rip == executed.wrapping_add(1)
+            && memory.peek(executed) == Some(PUSHF)
+            && let Some(flags) = memory.peek::<u64>(after.rsp)
+        {
+            memory.poke(after.rsp, &(flags & !TRAP_FLAG));
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! `reverse-continue` and its relatives.
+
+use splitbrain_core::base::Draw;
+use test_needs::needs;
+
+use super::{Subject, assert_in_order};
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn a_watchpoint_leads_from_a_segfault_to_the_write() {
+    let output = Subject::of_c("\"./p crash\"", "wait 2s")
+        .gdb("", "watch slot; reverse-continue; monitor when; continue; continue");
+    assert_in_order(&output, &["evict", "// clears", "New value = (long *) 0x0", "SIGSEGV", "\n1.10"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
+    let commands = "watch buffer[4096]; reverse-continue; reverse-continue; bt; reverse-continue";
+    let output = Subject::of_c("\"./p fragile\"", "wait 1s").gdb("", commands);
+    assert_in_order(&output, &["New value = 120", "// fills", "New value = 0", "in fragile", "No more reverse"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn conditions_and_steps_work_backwards() {
+    let commands = "break tick if count == 16; reverse-continue; print count; delete; reverse-finish";
+    assert_in_order(&Subject::of_c("\"./p tick\"", "wait 1s").gdb("", commands), &["$1 = 16", "tick();"]);
+}
+
+/// Two threads count to 18 in turns. The model is the counter, and whether a thread stands before its increment.
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn random_walks_agree_with_a_model() {
+    for seed in 0..4 {
+        let mut commands = "break tick; ignore 1 9; continue".to_owned();
+        let (mut count, mut is_before, mut expected) = (9, true, Vec::new());
+        for index in 1..=25 {
+            let draw = Draw::of(seed).numbered(index);
+            let is_forward = count < 2 || count < 16 && draw.named("direction").below(2) == 0;
+            let is_watch = draw.named("kind").below(2) == 0;
+            count += if is_forward { i32::from(is_watch || is_before) } else { -1 };
+            is_before = !(is_forward && is_watch);
+            let point = if is_watch { "watch count" } else { "break tick" };
+            commands +=
+                &format!("; delete; {point}; {}continue; print count", if is_forward { "" } else { "reverse-" });
+            expected.push(format!("${index} = {count}\n"));
+        }
+        let subject =
+            Subject::of_c(if seed % 2 == 0 { "\"./p tick\"" } else { "\"./p tick\" threads=random" }, "wait 60s");
+        assert_in_order(&subject.gdb("--at start", &commands), &Vec::from_iter(expected.iter().map(String::as_str)));
+    }
+}
+
+fn assert_panic_is_debugged(compiler: &str, source: &str, function: &str) {
+    let subject = Subject::of_script("run \"./p\" network=ip\ncluster servers=1\nwait 1s\n").built(compiler, source);
+    let output = subject.gdb("", &format!("bt; break {function}; reverse-continue; reverse-continue; next; next"));
+    assert_in_order(&output, &["deposit (", "account=3", "account=3", "account=2", "// panics", "on s1 panics"]);
+}
+
+#[needs(gdb, rustc, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn gdb_starts_at_a_rust_panic() {
+    assert_panic_is_debugged("rustc -g", "subject.rs", "subject::deposit");
+}
+
+#[needs(gdb, go, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn gdb_starts_at_a_go_panic() {
+    assert_panic_is_debugged("go build -gcflags=-N", "subject.go", "subject.go:10");
+}

@@ -1,0 +1,145 @@
+//! Where gdb starts, and how it moves forwards.
+
+use test_needs::needs;
+
+use super::{Subject, assert_in_order, batch, run};
+use crate::support::hosts::master_on;
+use crate::support::pseudo_terminal::seen::Seen;
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn gdb_starts_at_the_crash_wherever_the_process_is() {
+    for (program, lines) in [
+        ("\"./p crash\"", "wait 2s"),
+        ("\"sh -c './p crash; exit 1'\" folder={project}", "wait 2s"),
+        ("\"./p child\" folder={copy}", "wait 2s\nexec s1 \"false\""),
+        ("\"sleep 9\"", "exec s1 \"./p crash\""),
+    ] {
+        let output = Subject::of_c(program, lines).gdb("", "bt; print other");
+        assert_in_order(&output, &["// crashes", " in main ", "$1 = 4", "is about to die of SIGSEGV, at 1.25"]);
+    }
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn a_time_or_a_line_selects_the_state() {
+    let subject = Subject::of_c("\"./p crash\"", "wait 600ms\nwait 200ms\nkill s1\nwait 1s");
+    for (point, value) in [("249ms", 0), ("251ms", 1), ("4", 2), ("5", 3), ("1.5s", 3)] {
+        assert_in_order(&subject.gdb(&format!("s1 --at {point}"), "print other"), &[&format!("$1 = {value}\n")]);
+    }
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn single_steps_change_nothing_that_the_program_can_see() {
+    let subject = Subject::of_c("\"./p fragile\"", "wait 1s\nlog s1");
+    let output = subject.gdb("--at start", "break fragile; continue; stepi 400; bt; break spin; continue; next");
+    assert_in_order(&output, &["// reads", "dprintf", "// has spun"]);
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn a_breakpoint_on_a_syscall_that_blocks_hides_no_other_thread() {
+    let subject = Subject::of_c("\"./p fragile\"", "wait 1s");
+    std::fs::write(subject.path().join("to-syscall"), "while *(short *)$pc != 0x050f\nstepi\nend\n").unwrap();
+    let commands = "tbreak fragile; continue; source to-syscall; break *$pc; ignore 2 9; break tick; continue";
+    assert_in_order(&subject.gdb("--at start", commands), &["Thread 2 hit Breakpoint 3, tick"]);
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn breakpoints_reach_a_loaded_library_and_no_child() {
+    let subject = Subject::of_c("\"./p family\"", "wait 1s\nexpect output s1 contains \"3 1792 0\"");
+    let commands = "set breakpoint pending on; break cbrt; break tick; continue; print $xmm0.v2_double[0]; continue";
+    assert_in_order(&subject.gdb("--at start", commands), &["Breakpoint 1, ", "$1 = 27", "Breakpoint 2, tick"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn every_hit_counts_among_stalls() {
+    let subject = Subject::of_c("\"./p tick\" threads=random", "wait 60s");
+    let output = subject.gdb("--at start", "break tick; ignore 1 99; continue; info breakpoints; print count");
+    assert_in_order(&output, &["already hit 18 times", "$1 = 18", "the process does not run after this point"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn a_session_follows_restarts_in_both_directions() {
+    let subject = Subject::of_c("\"./p recover {data}/file\"", "wait 1s\ncrash s1\nrestart s1\nkill s1\nrestart s1");
+    let output = subject.gdb("--at 3", "break recovered; continue; continue; reverse-continue; reverse-continue");
+    assert_in_order(&output, &["starts=2", "starts=4", "starts=2", "starts=1"]);
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn whatever_would_change_the_run_is_refused() {
+    let commands = "print other = 9; print $rax = 9; call tick(); signal SIGUSR1; rwatch other; continue; delete; \
+                    watch buffer; continue; print other";
+    let output = Subject::of_c("\"./p crash\"", "wait 1s").gdb("--at 300ms", commands);
+    let reasons =
+        ["$1 = 1", "read-only", "read-only", "may-call-functions", "a signal would", "only changes", "2 aligned"];
+    assert_in_order(&output, &reasons);
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
+    let subject = Subject::of_c("\"./p tick\"", "wait 1s");
+    let output = subject.gdb("--at start --step-limit 4", "break tick; continue; shell sleep 5; continue; print count");
+    assert_in_order(&output, &["$1 = 1"]);
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
+    let subject = Subject::of_c("\"./p compute\"", "wait 500ms\nwait 1s");
+    let mut terminal = Seen::start("dumb", &subject.master("debug s.txt --at 4 -- -nx"));
+    terminal.wait_for("(gdb) ");
+    terminal.press("watch count\ncontinue\n");
+    terminal.wait_for("New value = 1");
+    terminal.press("delete 1\n");
+    for _ in 0..2 {
+        terminal.press("continue\n");
+        terminal.wait_for("Continuing.");
+        terminal.press("\x03");
+        terminal.wait_for("received signal SIGINT");
+        terminal.wait_for("(gdb) ");
+    }
+    terminal.press("detach\nquit\n");
+    assert!(terminal.end().success());
+}
+
+#[needs(cc, gdb, ptrace)]
+#[test]
+fn a_default_container_lacks_only_going_backwards() {
+    let subject = Subject::of_c("\"./p crash\" folder={copy}", "wait 2s");
+    let mut master = master_on("docker", subject.path());
+    master.args(["debug", "s.txt", "--at", "1s", "--"]).args(batch("watch slot; continue; continue; reverse-continue"));
+    assert_in_order(&run(&mut master), &["evict", "SIGSEGV", "// crashes", "going backwards needs the same addresses"]);
+}
+
+#[needs(gdb, ptrace)]
+#[test]
+fn a_maelstrom_program_can_be_stopped_before_init() {
+    let subject = Subject::of_script("run \"sh echo.sh\"\ncluster servers=2\nworkload echo time=100ms\n");
+    std::fs::copy("tests/maelstrom/echo.sh", subject.path().join("echo.sh")).unwrap();
+    let output = subject.gdb("s2 --at start", "set breakpoint pending on; break write; continue; x/s $rsi");
+    assert_in_order(&output, &["init_ok", "on s2 starts"]);
+}
+
+#[needs(etcd, gdb, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn a_member_of_a_partitioned_etcd_cluster_runs_as_without_gdb() {
+    let subject = Subject::of_script(include_str!("../../../examples/etcd.yaml"));
+    // The program has no symbols, but each thread waits in code that it will come back to.
+    let commands =
+        "info threads; thread apply all -q break *$pc; continue; continue; stepi 50; reverse-continue; monitor when";
+    assert_in_order(
+        &subject.gdb("s1 --at 5s", commands),
+        &["waits", "hit Breakpoint", "hit Breakpoint", "hit Breakpoint"],
+    );
+    subject.debug("s1 --at 5s --core core", &[]);
+    assert!(subject.path().join("core").metadata().unwrap().len() < 1 << 30);
+}
