@@ -47,6 +47,8 @@ mod socket_sequences;
 mod sockets;
 #[cfg(target_arch = "x86_64")]
 mod spin;
+#[cfg(target_arch = "x86_64")]
+mod stacks;
 mod stalls;
 mod stream_faults;
 #[cfg(target_arch = "x86_64")]

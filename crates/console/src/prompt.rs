@@ -473,6 +473,7 @@ impl Session {
         // An error here must not hide the reason, which is printed next.
         let _ = self.runner.record_stop(stop);
         self.err.line(format_args!("error: {}", self.runner.explain(stop)))?;
+        self.runner.print_stacks(stop);
         Ok(self.runner.verdict().max(stop.verdict()))
     }
 }

@@ -39,6 +39,9 @@ pub const PAUSE: Signal = Signal::SIGTSTP;
 /// The signal that makes a guard restrict its program to the CPUs of the master's thread. It would kill a guard
 /// without handlers, so the master sends it only after the program has answered.
 pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
+/// The signal that asks a supervisor for the stacks of its threads. A guard passes it on, and a process without a handler
+/// ignores it.
+pub const SAVE_STACKS: Signal = Signal::SIGURG;
 
 /// The configuration of a guard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -118,7 +121,8 @@ pub(super) fn run_guarded(
 ) -> io::Result<ExitStatus> {
     let spared = platform().track_descendants()?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
-    let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
+    let mut signals =
+        Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, SAVE_STACKS as i32, END as i32])?;
     // The mask is inherited from whoever has started the master, and would hide these signals.
     SigSet::empty().thread_set_mask()?;
     follow(master, END)?;
@@ -168,6 +172,7 @@ fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
             signal if signal == PAUSE as i32 => drop(killpg(group, Signal::SIGSTOP)),
             SIGCONT => drop(killpg(group, Signal::SIGCONT)),
             signal if signal == JOIN_PROCESSOR as i32 => platform().set_cpus(group, &platform().cpus_of(thread)),
+            signal if signal == SAVE_STACKS as i32 => drop(killpg(group, SAVE_STACKS)),
             SIGCHLD => {
                 platform().reap_all_but(group);
                 if has_ended(group) {

@@ -5,6 +5,7 @@
 //!   nodes with the master. `command.rs` builds the command lines of guards and nodes.
 //! - `config.rs` passes a helper process its configuration, such as that in `supervisor_config.rs`.
 //!   `debug_link.rs` connects a supervisor to `master debug`.
+//!   `stack_files.rs` carries stacks back to the master.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -25,6 +26,7 @@ mod node_user;
 mod private_folders;
 mod process_tree;
 mod removal;
+mod stack_files;
 mod supervisor_config;
 
 pub use command::{
@@ -34,7 +36,7 @@ pub use command::{
 pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
 pub use emulated_mounts::EmulatedMounts;
-pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, not_started};
+pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started};
 #[cfg(target_os = "linux")]
 pub use linux::*;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
@@ -43,4 +45,5 @@ pub use node_user::NodeUser;
 pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, leads_to_machine};
 pub use process_tree::{Orphans, follow_parent};
 pub use removal::remove_after_master;
+pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
 pub use supervisor_config::{AdapterCommands, DiskConfig, NetworkConfig, SupervisorConfig};

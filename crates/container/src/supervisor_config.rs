@@ -13,6 +13,7 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 
 use crate::config::RawPath;
 use crate::emulated_mounts::EmulatedMounts;
+use crate::stack_files::StackFiles;
 
 /// The configuration of a supervisor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -33,6 +34,8 @@ pub struct SupervisorConfig {
     pub file_times: RawPath,
     /// The inherited socket to `master debug`, if that looks at this node.
     pub debug_link: Option<RawFd>,
+    /// Where it saves stacks, if the master collects them.
+    pub stacks: Option<StackFiles>,
     /// The options of the node's `run` line.
     pub options: NodeOptions,
     /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.

@@ -94,6 +94,8 @@ pub struct Diagram {
     pub undecided: Option<String>,
     /// Why the test of this run has failed, if that is known from outside the trace: a golden file differs, for example.
     pub failed_test: Option<String>,
+    /// The stacks of each node that has saved any. They are not in the trace either.
+    pub stacks: Vec<String>,
     /// Whether the trace has all events of the run. `missing` may also be about the states alone.
     pub is_whole: bool,
     /// The time of the last event.

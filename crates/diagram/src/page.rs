@@ -33,7 +33,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Time, beginning};
 use splitbrain_core::trace::Exhibit;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::{ServerRole, StateChange};
@@ -73,6 +73,8 @@ const PIECE_BYTES: usize = 48 * 1024;
 const COMPRESSION: u8 = 4;
 /// The most findings whose causes are looked for. Each takes a pass over the run.
 const EXPLAINED_FINDINGS: usize = 10;
+/// The most bytes of the stacks of one node. The most suspicious come first.
+const STACK_BYTES: usize = 64 * 1024;
 /// The fewest operations whose rate and latency are drawn.
 const TIMED_OPERATIONS: usize = 20;
 
@@ -89,9 +91,21 @@ pub fn page(diagram: &Diagram, title: &str, view: &View) -> String {
         format!("<h1>{}</h1><a id=\"verdict\" class=\"{class}\"{link}>{}</a>", escaped(title), escaped(&verdict));
     let (before, rest) = PAGE.split_once("<!--head-->").expect("the page has a place for its head");
     let (between, after) = rest.split_once("<!--timeline-->").expect("the page has a place for the timeline");
+    let after = after.replace("<!--stacks-->", &stacks(diagram));
     let (timeline, data) = (timeline(diagram), elements(&data(diagram, view)));
     let body = format!("{before}{head}{between}{timeline}{after}<script>{SCRIPT}</script>\n{data}");
     document(&format!("{title}: {verdict}"), STYLE, &body)
+}
+
+/// Returns a section with the stacks of each node under their first line, or nothing if there are none.
+fn stacks(diagram: &Diagram) -> String {
+    let mut nodes = String::new();
+    for (title, text) in diagram.stacks.iter().filter_map(|text| text.split_once("\n\n")) {
+        let lines: Vec<_> = beginning(text, STACK_BYTES).lines().map(escaped).collect();
+        let title = escaped(title.trim_start_matches("# "));
+        nodes += &format!("<details><summary>{title}</summary><pre>{}</pre></details>", lines.join("\n"));
+    }
+    if nodes.is_empty() { nodes } else { format!("<section id=\"stacks\"><h2>Stacks</h2>{nodes}</section>") }
 }
 
 /// Returns the chart of rate and latency, or nothing if the run has few operations.

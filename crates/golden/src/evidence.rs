@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_core::base::{ShellCommand, counted};
 use splitbrain_core::wording::log_in_words;
 use splitbrain_process::last_lines;
-use splitbrain_record::{KeptRecords, node_logs, show_command};
+use splitbrain_record::{KeptRecords, node_logs, show_command, stacks_command};
 
 use crate::divergence::Divergence;
 
@@ -24,6 +24,8 @@ pub(super) const MAX_PAGE_BYTES: usize = 20_000_000;
 pub struct RunEvidence {
     /// The command that shows the very run, if its record was kept.
     pub show: Option<String>,
+    /// The command that prints the stacks in that record, if it has any.
+    pub(super) stacks: Option<String>,
     /// The last lines that servers wrote to their logs. Servers of splitbrain write none.
     pub logs: String,
     /// The page of the run, if a report needs one.
@@ -42,7 +44,7 @@ impl RunEvidence {
     /// Keeps the record of a run.
     pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
         match kept.make_room_for(record).and_then(|()| kept.take(record)) {
-            Ok(record) => self.show = Some(show_command(&record)),
+            Ok(record) => (self.show, self.stacks) = (Some(show_command(&record)), stacks_command(&record)),
             Err(error) => self.logs.push_str(&format!("warning: {error}\n")),
         }
     }
@@ -63,7 +65,8 @@ impl RunEvidence {
     pub(super) fn show_commands(&self) -> Vec<LabelledCommand> {
         let both = |[one, other]: &[PathBuf; 2]| ShellCommand::new("master show").path(one).path(other).to_string();
         let compare = self.records.as_ref().map(|records| ("compare", both(records)));
-        self.show.clone().map(|show| ("show", show)).into_iter().chain(compare).collect()
+        let stacks = self.stacks.clone().map(|stacks| ("stacks", stacks));
+        self.show.clone().map(|show| ("show", show)).into_iter().chain(stacks).chain(compare).collect()
     }
 }
 

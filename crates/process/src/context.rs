@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use splitbrain_host::features::HostFeature;
@@ -14,6 +15,7 @@ use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
 use crate::shims::ShimFiles;
+use crate::stacks::StackCollector;
 
 /// The settings of successive runs. Clones share what these learn about programs.
 #[derive(Clone, Default)]
@@ -29,6 +31,8 @@ pub(super) struct LaunchContext {
     /// The number of this thread, if several threads execute runs at the same time.
     pub worker: Option<usize>,
     pub debugger: Option<DebugHook>,
+    /// `None` unless a failure saves stacks.
+    pub stacks: Option<Arc<StackCollector>>,
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
     /// The runtime of each program that has started, by its command line in the script.

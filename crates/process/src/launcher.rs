@@ -13,7 +13,7 @@ use std::rc::{Rc, Weak};
 use nix::unistd::Pid;
 use splitbrain_container::{
     DiskConfig, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
-    SUPERVISOR_COMMAND, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
+    SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
     send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
@@ -205,6 +205,19 @@ impl Launcher {
         Ok(pipes)
     }
 
+    /// Lets a failure ask this supervisor for stacks.
+    pub fn collect_stacks_of(&self, supervisor: &NodePipes) {
+        if let Some(collector) = &self.context.stacks
+            && let Some(files) = self.stack_files()
+        {
+            collector.add(self.name, supervisor.process, files);
+        }
+    }
+
+    fn stack_files(&self) -> Option<StackFiles> {
+        Some(StackFiles { directory: std::path::absolute(self.log.parent()?).ok()?.into() })
+    }
+
     fn supervisor_config(
         &self,
         network: Option<NetworkConfig>,
@@ -226,6 +239,7 @@ impl Launcher {
             // The supervisor ends a program that computes forever before the master does, because it can say where.
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
             file_times: RawPath::from(self.context.file_times.path()),
+            stacks: self.context.stacks.as_ref().and(self.stack_files()),
             options: spec.options_of(self.name),
             network,
             emulated_mounts: None,
@@ -276,7 +290,7 @@ impl Launcher {
             diagnostic_log::pass_to(&mut command);
             let configs = encode_config(&GuardConfig::new(Guarded::Helper))
                 + &encode_config(&self.supervisor_config(None, &mut command)?);
-            return self.spawn(command, NodeProcess::Guard, &configs);
+            return self.spawn(command, NodeProcess::Guard, &configs).inspect(|pipes| self.collect_stacks_of(pipes));
         }
         command.args(words);
         let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };

@@ -19,6 +19,7 @@
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
+//! - `stacks/` saves the stacks of supervised programs when a run fails.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a
 //!   node has moved into its temporary directories, which `user_files.rs` recognizes. `project_copy.rs` gives a node
 //!   its own copy of the working directory.
@@ -45,6 +46,7 @@ mod project_copy;
 mod removal;
 mod shims;
 mod signals;
+mod stacks;
 mod stalled;
 mod starting;
 mod timer_thread;
@@ -62,4 +64,5 @@ pub use moved_files::SAVED_FILES;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use signals::listen_for_signals;
+pub use stacks::STACKS_FILE;
 pub use wall_limit::WallLimit;

@@ -41,6 +41,7 @@ impl PrivateFolders<'_> {
     pub fn applied_to(&self, mut config: SupervisorConfig) -> SupervisorConfig {
         let (mut of_supervisor, mut paths) = (vec![&mut config.file_times], Vec::new());
         of_supervisor.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
+        of_supervisor.extend(config.stacks.as_mut().map(|files| &mut files.directory));
         if let Some(network) = &mut config.network {
             let NetworkConfig {
                 hostname: _,

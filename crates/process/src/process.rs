@@ -29,8 +29,9 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
-    Beginning, Host, Interruption, LineCapture, NodeFiles, NodeSpec, NodeStart, OptionRequirement, Ports,
-    ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport, WorkingDirectory,
+    Beginning, FailureMoment, Host, Interruption, LineCapture, NodeFiles, NodeSpec, NodeStart, OptionRequirement,
+    Ports, ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport,
+    WorkingDirectory,
 };
 
 use crate::context::{LaunchContext, TimeMode};
@@ -48,6 +49,7 @@ use crate::private_folders::{EmulatedFolders, PrivateFolders};
 use crate::process_host::ProcessHost;
 use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
+use crate::stacks::StackCollector;
 use crate::starting;
 use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
@@ -120,6 +122,13 @@ impl Processes {
     #[must_use]
     pub fn quoting_errors(mut self) -> Self {
         self.context.log_tail = LogTail::WithError;
+        self
+    }
+
+    /// Saves the stacks of supervised programs if the run fails. This is for a single run.
+    #[must_use]
+    pub fn saving_stacks(mut self) -> Self {
+        self.context.stacks = Some(StackCollector::new(&self.context.interruption));
         self
     }
 
@@ -207,8 +216,7 @@ impl Processes {
 
     fn watchdog(&mut self) -> Result<Rc<Watchdog>, SystemError> {
         if self.watchdog.is_none() {
-            self.watchdog =
-                Some(Rc::new(Watchdog::start(self.context.step_limit, self.context.interruption.waits().clone())?));
+            self.watchdog = Some(Rc::new(Watchdog::start(self.context.step_limit, self.context.interruption.clone())?));
         }
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }
@@ -334,6 +342,10 @@ impl Spawner for Processes {
         if self.confinement.is_none() {
             self.user_files.borrow_mut().list(words);
         }
+    }
+
+    fn save_stacks(&self, failure: &FailureMoment<'_>) -> String {
+        self.context.stacks.as_ref().map(|stacks| stacks.save(failure)).unwrap_or_default()
     }
 
     fn save_user_files(&self, name: NodeName) {
@@ -568,6 +580,7 @@ impl Processes {
         let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
         let private = self.private_folders(name, program, directory.as_deref())?;
         let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        launcher.collect_stacks_of(&pipes);
         self.renames_nodes = true;
         self.keep_directories(name, directories);
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_sim::cluster::Waits;
+use splitbrain_sim::cluster::Interruption;
 
 use crate::node_process::NodeProcess;
 use crate::timer_thread::TimerThread;
@@ -52,11 +52,11 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// Starts the thread. A step may take `limit` of wall time, and a long one is told to `waits`.
+    /// Starts the thread. A step may take `limit` of wall time, and a long one is told to the user.
     ///
     /// # Errors
     /// No thread can be started.
-    pub fn start(limit: Duration, waits: Waits) -> Result<Self, SystemError> {
+    pub fn start(limit: Duration, interruption: Interruption) -> Result<Self, SystemError> {
         let watched = Arc::new(WatchState::default());
         let shared = Arc::clone(&watched);
         let tick = LONGEST_TICK.min(limit / TICKS);
@@ -64,7 +64,7 @@ impl Watchdog {
             let mut seen = SeenStep::default();
             while sleep(tick) {
                 if shared.tick(&mut seen, tick) {
-                    shared.handle_long_step(&mut seen, tick, limit, &waits);
+                    shared.handle_long_step(&mut seen, tick, limit, &interruption);
                 }
             }
         });
@@ -115,15 +115,16 @@ impl WatchState {
     }
 
     /// Kills the node at the tick that reaches the limit. Before that, tells the user of the step.
-    fn handle_long_step(&self, seen: &mut SeenStep, tick: Duration, limit: Duration, waits: &Waits) {
+    fn handle_long_step(&self, seen: &mut SeenStep, tick: Duration, limit: Duration, interruption: &Interruption) {
         let Some((name, process)) = get(&self.node) else { return };
         if seen.lasted < limit {
             let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());
             // The step began up to a tick before it was first seen.
-            seen.is_told = seen.is_told || waits.tell_if_long(seen.lasted + tick, awaited);
+            seen.is_told = seen.is_told || interruption.waits().tell_if_long(seen.lasted + tick, awaited);
         } else if seen.lasted - tick < limit {
             log::warn!(target: PROCESSES, "{name} has exceeded the step limit");
             set(&self.killed, Some(process));
+            interruption.prepare_kill();
             process.end();
         }
     }

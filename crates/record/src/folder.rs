@@ -9,10 +9,10 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{NodeName, SystemError, ToolError};
+use splitbrain_core::base::{NodeName, ShellCommand, SystemError, ToolError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::temporary::TemporaryDirectory;
-use splitbrain_process::SAVED_FILES;
+use splitbrain_process::{SAVED_FILES, STACKS_FILE};
 
 /// The name of the script, as it was read or typed.
 pub(super) const SCRIPT: &str = "script.txt";
@@ -173,6 +173,7 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     }
     for node in node_folders(path)? {
         remove_file(&node.join(NODE_LOG))?;
+        remove_file(&node.join(STACKS_FILE))?;
         for folder in NODE_FOLDERS.map(|name| node.join(name)) {
             or_absent(remove_tree(&folder), &folder)?;
         }
@@ -216,6 +217,19 @@ pub fn name_in_record(record: &Path, node: NodeName) -> String {
     let (nodes, own) = (record.join(NODES), node.to_string());
     let is_link = |name: &String| fs::read_link(nodes.join(name)).is_ok_and(|target| target == Path::new(&own));
     entries(&nodes).into_iter().flatten().find(is_link).unwrap_or(own)
+}
+
+/// Returns the files with stacks in a record.
+#[must_use]
+pub fn stack_files(record: &Path) -> Vec<PathBuf> {
+    node_logs(record).values().map(|log| log.with_file_name(STACKS_FILE)).filter(|file| is_file(file)).collect()
+}
+
+/// Returns the command that prints the stacks in a record, if it has any.
+#[must_use]
+pub fn stacks_command(record: &Path) -> Option<String> {
+    let command = ShellCommand::new("cat").path(&record.join(NODES));
+    (!stack_files(record).is_empty()).then(|| format!("{command}/*/{STACKS_FILE}"))
 }
 
 /// Returns the path of a node's log in a record.

@@ -6,6 +6,7 @@
 //! What is kept:
 //! 1. A directory that the user has named is kept in full, however the run ends.
 //! 2. A temporary directory is removed after the run, unless the run failed: then it is moved to the [`KeptRecords`].
+//!    So is that of an interrupted run with stacks, which may show why it hung.
 //!    Of a long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
 //! 3. If splitbrain itself panics, the record is kept too, for a bug report.
 
@@ -23,7 +24,8 @@ use std::path::{Path, PathBuf};
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
 pub use folder::{
-    HISTORY, RecordDestination, TRACE, command_outputs, name_in_record, node_log, node_logs, saved_files,
+    HISTORY, RecordDestination, TRACE, command_outputs, name_in_record, node_log, node_logs, saved_files, stack_files,
+    stacks_command,
 };
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
@@ -141,7 +143,8 @@ impl RunRecord {
     /// A file cannot be written, or the temporary directory cannot be moved or removed.
     pub fn conclude(mut self, verdict: Verdict) -> Result<Option<KeptRecord>, SystemError> {
         let Some(temporary) = self.temporary.take() else { return self.finish_files().map(|_| None) };
-        if is_failure(verdict)
+        let shows_hang = verdict == Verdict::Interrupted && !stack_files(&self.folder).is_empty();
+        if (is_failure(verdict) || shows_hang)
             && let Some(kept) = &self.kept
         {
             return self.keep(&temporary, kept).map(Some);

@@ -38,7 +38,8 @@
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
-//! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
+//! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
+//! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -47,6 +48,7 @@ mod abi;
 mod action;
 mod assertions;
 mod clock;
+mod code;
 mod cpu_time;
 mod debug_registers;
 mod debugger;
@@ -85,11 +87,11 @@ mod scheduler;
 mod seccomp;
 mod spawn;
 mod spin;
+mod stacks;
 mod stalls;
 mod state;
 mod stops;
 mod streams;
-mod symbols;
 mod syscalls;
 mod tasks;
 mod terminal;

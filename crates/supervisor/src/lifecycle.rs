@@ -109,6 +109,7 @@ impl Supervisor {
     /// Handles `exit_group`.
     pub fn exit_group(&mut self, tid: Tid, code: u8) -> io::Result<()> {
         self.debug_exit(tid, code);
+        self.save_stack_if_refused(tid, code);
         let pid = self.tasks[tid].pid;
         if self.program.pid == Some(pid) && !self.outlives_program() {
             self.end = Some(ExitReason::Exited(code));

@@ -1,6 +1,6 @@
 //! Speaks the node protocol on behalf of the program, as `docs/reference/node-protocol.md` defines it.
 
-use std::io::{self, BufRead as _, Write as _};
+use std::io::{self, BufReader, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
@@ -18,12 +18,16 @@ use splitbrain_host::diagnostic_log;
 
 use crate::disk::Disk;
 use crate::network::Network;
+use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
+
+/// Reads of this size bypass the buffer of `Stdin`, in which `poll` would miss a line.
+const INPUT_BYTES: usize = 1 << 16;
 
 /// A line from the master.
 #[derive(Deserialize)]
@@ -64,8 +68,8 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
-    for line in io::stdin().lock().lines() {
-        let line = line?;
+    let mut input = BufReader::with_capacity(INPUT_BYTES, io::stdin().lock());
+    while let Some(line) = supervisor.next_line(&mut input)? {
         let Line { src, dest, now, step, date, body } = serde_json::from_str(&line)?;
         let Some(step) = step else {
             let events = match src {
@@ -175,6 +179,10 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
         let data =
             supervisor.data_directory.clone().ok_or_else(|| io::Error::other("the node has no data directory"))?;
         supervisor.disk = Some(Disk::open(name, disk, data, rng_seed.named("disk"))?);
+    }
+    if let Some(files) = &config.stacks {
+        let stacks = supervisor.stacks.insert(NodeStacks::listen(files.clone())?);
+        supervisor.watchdog.interrupt_while(&stacks.is_requested);
     }
     if let Some(plan) = &config.options.threads {
         supervisor.stalls = Some(Stalls::new(name, plan, rng_seed.named("threads"), incarnation, now));

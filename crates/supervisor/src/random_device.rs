@@ -9,10 +9,10 @@ use nix::libc;
 
 use crate::action::SyscallAction::PassThrough;
 use crate::action::{Handled, on_success};
+use crate::code::symbols::offset_of_function;
 use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::symbols::offset_of_function;
 
 const LIBRARY: &str = "/libstdc++.so.";
 /// `std::random_device::_M_getval()`.

@@ -50,7 +50,10 @@ fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
         Some(Class::Namespaced(_)) if profile.emulates_namespaces => code_for_trap(&Trap::Always, profile),
         Some(Class::Pass | Class::Namespaced(_)) => vec![give(libc::SECCOMP_RET_ALLOW)],
         Some(Class::Skip) => vec![give(libc::SECCOMP_RET_ERRNO)],
-        Some(Class::Refuse(errno)) => vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())],
+        Some(Class::Deny(_)) if profile.notes_refusals => code_for_trap(&Trap::Always, profile),
+        Some(Class::Refuse(errno) | Class::Deny(errno)) => {
+            vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())]
+        }
         Some(Class::Emulate { trap, .. }) => code_for_trap(trap, profile),
         None => code_for_trap(&Trap::Always, profile),
     }
@@ -104,6 +107,7 @@ mod tests {
         is_go: false,
         has_network: true,
         has_terminal: false,
+        notes_refusals: false,
         has_stalls: false,
         emulates_namespaces: false,
         is_ordinary_user: false,
@@ -139,7 +143,9 @@ mod tests {
             let expected = match class_of(number) {
                 Some(Class::Pass | Class::Namespaced(_)) => SECCOMP_RET_ALLOW,
                 Some(Class::Skip) => SECCOMP_RET_ERRNO,
-                Some(Class::Refuse(errno)) => SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned(),
+                Some(Class::Refuse(errno) | Class::Deny(errno)) => {
+                    SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned()
+                }
                 Some(Class::Emulate { trap: Trap::Always, .. }) | None => SECCOMP_RET_TRACE,
                 Some(Class::Emulate { .. }) => continue,
             };

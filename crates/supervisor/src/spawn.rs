@@ -103,6 +103,7 @@ impl Supervisor {
             data_directory: None,
             debugger: None,
             spin: NodeSpin::default(),
+            stacks: None,
             stalls: None,
             watchdog: Watchdog::start(step_limit_ms),
             // The watchdog's thread, which reads the clock often, must not inherit this.
@@ -158,6 +159,7 @@ impl Supervisor {
             is_ordinary_user: self.user().is_some_and(|user| user.id() != 0),
             has_network: self.network.is_some(),
             has_terminal: self.terminal.is_some(),
+            notes_refusals: self.stacks.is_some(),
             has_stalls: self.stalls.is_some(),
             disk: match &self.disk {
                 Some(disk) if disk.may_fail_reads => DiskStops::Reads,

@@ -28,6 +28,7 @@ use crate::random::Random;
 use crate::registers::{RED_ZONE, Registers};
 use crate::run_queue::RunQueue;
 use crate::spin::state::NodeSpin;
+use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::streams::Streams;
 use crate::tasks::Tasks;
@@ -79,6 +80,8 @@ pub struct Supervisor {
     /// `None` unless `master debug` looks at this node.
     pub debugger: Option<Box<Debugger>>,
     pub spin: NodeSpin,
+    /// `None` unless the master collects stacks.
+    pub stacks: Option<NodeStacks>,
     /// `None` unless the script has the option `threads`.
     pub stalls: Option<Stalls>,
     pub watchdog: Arc<Watchdog>,

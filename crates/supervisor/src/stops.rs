@@ -116,7 +116,7 @@ impl Supervisor {
     /// Handles a seccomp stop if it must not count, because it does not occur on every host or in every run.
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
-        if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_))) {
+        if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Deny(_))) {
             return self.handle_uncounted_isatty(tid, syscall);
         }
         if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
@@ -138,6 +138,7 @@ impl Supervisor {
         self.tasks[tid].last_syscall = syscall.number();
         self.tasks[tid].last_syscall_address = syscall.rewound().0.rip;
         self.note_syscall_of_spinner(tid, syscall.number());
+        self.age_refusal(tid, syscall.number());
         let cost = cost_of(syscall.number());
         self.count_stop(tid, cost);
         if cost == FILE_STOP_COST || syscall.number() == libc::SYS_futex {
@@ -235,6 +236,7 @@ impl Supervisor {
             SyscallAction::Restart { transferred } => return Some(self.restart_at_once(tid, syscall, transferred)),
             SyscallAction::Unsupported(what) => {
                 let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
+                self.save_last_stacks(tid);
                 self.end = Some(ExitReason::Unsupported(reason));
             }
             SyscallAction::PassThrough

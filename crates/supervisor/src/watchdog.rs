@@ -6,6 +6,7 @@
 //! Both stops use `SIGSTOP`, which no program can block. That for a sleep goes to the process. An
 //! *interrupt* goes to the thread, so it never merges with the `SIGSTOP` that stands for a timer.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -46,6 +47,8 @@ struct Watched {
     resumes: u64,
     /// Set only while the supervisor waits for the tracee, and cleared by an interrupt.
     trigger: Option<Trigger>,
+    /// While this is set, any trigger is due.
+    is_urgent: Arc<AtomicBool>,
     has_interrupted: bool,
     has_ended_sleep: bool,
     is_over_limit: bool,
@@ -78,6 +81,11 @@ impl Watchdog {
         let mut watched = self.lock();
         (watched.running, watched.is_over_limit) = (Some((pid, tid)), false);
         watched.resumes += 1;
+    }
+
+    /// Lets a flag bring the next interrupt forward.
+    pub fn interrupt_while(&self, flag: &Arc<AtomicBool>) {
+        self.lock().is_urgent = Arc::clone(flag);
     }
 
     pub fn on_stop(&self) {
@@ -155,11 +163,10 @@ impl Watched {
         let status = if !has_computed || cpu_limit_ms.is_some() { status_of(tid) } else { None };
         let used_ms = status.map(|it| it.processor_ms.saturating_sub(*run.first_cpu_ms.get_or_insert(it.processor_ms)));
         self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
-        let is_due = |it: &mut Trigger| {
-            self.is_over_limit
-                || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT
-                || user_time >= it.not_before.max(run.user_time + it.after)
-        };
+        let is_urgent = self.is_over_limit
+            || self.is_urgent.load(Ordering::Relaxed)
+            || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT;
+        let is_due = |it: &mut Trigger| is_urgent || user_time >= it.not_before.max(run.user_time + it.after);
         // Sending fails only if the thread has exited.
         if status.is_some_and(|status| status.state == 'S') {
             log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");

@@ -225,6 +225,20 @@ pub fn spawner(
     Box::new(processes(nodes, limits, interruption).with_time(time))
 }
 
+/// Like [`spawner`], for a run whose failure the user sees. That saves the stacks of programs.
+pub fn spawner_with_stacks(
+    in_process: bool,
+    nodes: PathBuf,
+    limits: &WallLimits,
+    time: TimeMode,
+    interruption: &Interruption,
+) -> Box<dyn Spawner> {
+    if in_process {
+        return Box::new(InMemory);
+    }
+    Box::new(processes(nodes, limits, interruption).with_time(time).saving_stacks())
+}
+
 /// Returns what starts nodes as processes of this program. They keep their files in the directory `nodes`.
 pub fn processes(nodes: PathBuf, limits: &WallLimits, interruption: &Interruption) -> Processes {
     let step_limit = Duration::from_secs(limits.step);

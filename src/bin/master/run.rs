@@ -15,7 +15,7 @@ use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, T
 use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_protocols::Protocol;
-use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY};
+use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
@@ -27,7 +27,7 @@ use crate::answers::broken_promise;
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::common::{
     Extent, conclude, explain, is_standard_input, is_standard_output, listen, mode, read_source, remove_at_exit,
-    spawner, tell,
+    spawner_with_stacks, tell,
 };
 use crate::memory::MemoryWatch;
 use crate::repeat::{can_be_read_again, record_line, repeat_line};
@@ -270,18 +270,25 @@ fn recorded(
         tell(format_args!("repeat: {}", repeat_line(arguments)));
     }
     // A reader that closes standard output early does not need the record.
-    let evidence = if recording.out.is_closed() { Verdict::Interrupted } else { verdict };
+    let evidence = if recording.out.is_closed() { Verdict::Passed } else { verdict };
     match recording.record.conclude(evidence) {
         Ok(Some(record)) => {
             if !record.is_whole {
                 tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
             }
+            tell_of_stacks(Some(&record.path));
             tell(record);
         }
-        Ok(None) => {}
+        Ok(None) => tell_of_stacks(arguments.out.as_deref()),
         Err(failure) => tell(format_args!("warning: {failure}")),
     }
     Ok(verdict)
+}
+
+fn tell_of_stacks(record: Option<&Path>) {
+    if let Some(command) = record.and_then(stacks_command) {
+        tell(format_args!("stacks: {command}"));
+    }
 }
 
 fn create(path: &Path) -> Result<Sink, SystemError> {
@@ -309,7 +316,7 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if arguments.snapshots.is_some() { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
-        spawner: spawner(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
+        spawner: spawner_with_stacks(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
         interruption,
         out: recording.out.clone(),
         err: Sink::new("standard error", standard_error())

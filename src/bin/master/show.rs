@@ -22,13 +22,13 @@ use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
-use splitbrain_record::TRACE;
+use splitbrain_record::{TRACE, stack_files};
 use splitbrain_sim::cluster::{Interruption, ReplayStop, Spawner, under_matching_revision};
 use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, run_script};
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner, tell,
+    Extent, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner_with_stacks, tell,
 };
 use crate::picture_watch::PictureWatch;
 
@@ -112,6 +112,8 @@ impl Viewer<'_> {
             if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
                 self.add_states(diagram, trace)?;
             }
+            let files = trace.parent().map(stack_files).unwrap_or_default();
+            diagram.stacks = files.iter().filter_map(|file| fs::read_to_string(file).ok()).collect();
             write(file, &page(diagram, name, &view))?;
         }
         if arguments.svg.is_none() && arguments.html.is_none() {
@@ -220,7 +222,7 @@ impl Viewer<'_> {
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
     fn spawner(&self, in_process: bool, nodes: PathBuf) -> Box<dyn Spawner> {
-        let correct = spawner(in_process, nodes, &self.arguments.limits, TimeMode::Auto, self.interruption);
+        let correct = spawner_with_stacks(in_process, nodes, &self.arguments.limits, TimeMode::Auto, self.interruption);
         match planted_bug(self.arguments) {
             Some(bug) if in_process => bug.nodes(correct),
             Some(_) | None => correct,

@@ -146,9 +146,21 @@ pub fn kill(process: i32, signal: &str) {
 pub fn golden(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("master prints UTF-8");
     let code = output.status.code().expect("master is not killed by a signal");
-    let mut err = text(&output.stderr);
+    let mut err = without_stacks(&text(&output.stderr));
     if let Some(record) = record_of(output) {
         err = err.replace(&format!("{RECORD}{}", record.display()), &format!("{RECORD}[record]"));
     }
     format!("exit code: {code}\nstdout:\n{}stderr:\n{err}", text(&output.stdout))
+}
+
+/// Removes the lines about stacks, which depend on the host's compilers and libraries.
+pub fn without_stacks(errors: &str) -> String {
+    let (mut kept, mut is_in_digest) = (String::new(), false);
+    for line in errors.split_inclusive('\n') {
+        is_in_digest = line == "  threads:\n" || is_in_digest && line.starts_with("    ");
+        if !is_in_digest && !line.starts_with("stacks: ") {
+            kept.push_str(line);
+        }
+    }
+    kept
 }

@@ -163,6 +163,12 @@ impl NodeClock {
         self.clock.when(reading)
     }
 
+    /// Like [`when`](Self::when), but returns `None` for a reading from before the clock's last change.
+    #[must_use]
+    pub fn time_of(&self, reading: Time) -> Option<Time> {
+        (reading >= self.clock.node_base).then(|| self.when(reading))
+    }
+
     /// Returns when a timer with this deadline is due. That is never before `master`, the present time.
     #[must_use]
     pub fn due_time(&self, deadline: Time, master: Time) -> DueTime {

@@ -28,10 +28,10 @@ pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, Host, HostedProcess, InMemory, Interruption,
-    LineCapture, NetworkDevice, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput, ReadinessProbe,
-    ReadinessSigns, Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock,
-    WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
+    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, FailureMoment, Host, HostedProcess, InMemory,
+    Interruption, LineCapture, NetworkDevice, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput,
+    ReadinessProbe, ReadinessSigns, Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits,
+    WallClock, WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
 };
 pub use node_spec::{NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, ServerProgram, WorkingDirectory};
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};

@@ -205,10 +205,13 @@ fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &
     runner.prepare(&script.statements);
     let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
-    let outcome = runner.outcome(result);
+    let outcome = runner.outcome_of(&result);
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
+    }
+    if let Err(error) = &result {
+        runner.print_stacks(error);
     }
     outcome
 }
@@ -507,7 +510,11 @@ impl Runner {
             experiment.report_gap(Gap::warning(GapKind::Other, text))?;
         }
         experiment.report_last_gaps()?;
-        experiment.cluster.shut_down()
+        // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
+        if self.verdict() != Verdict::Passed {
+            self.experiment.print_stacks("", false);
+        }
+        self.shut_down()
     }
 
     /// Ends all nodes and the trace, without waiting for anything.
@@ -520,6 +527,10 @@ impl Runner {
 
     /// Returns the result of a run that has [ended](Self::end), or that has stopped with an error.
     pub fn outcome(&mut self, result: Result<(), RunError>) -> ScriptOutcome {
+        self.outcome_of(&result)
+    }
+
+    fn outcome_of(&mut self, result: &Result<(), RunError>) -> ScriptOutcome {
         // Errors are ignored here: if standard error is closed, nobody can be told. The error of a node needs no hints,
         // because it shows the log.
         if matches!(result, Err(RunError::Limit(_) | RunError::Interrupted)) {
@@ -549,13 +560,13 @@ impl Runner {
                 outcome.unjudged_promise = self.unjudged_promise();
             }
             Err(error) => {
-                outcome.stopped = Some(self.explain(&error));
-                if let RunError::Node(failure) = &error {
+                outcome.stopped = Some(self.explain(error));
+                if let RunError::Node(failure) = error {
                     outcome.stop_log.clone_from(&failure.stderr);
                 }
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
-                let _ = self.record_stop(&error);
+                let _ = self.record_stop(error);
             }
         }
         outcome
@@ -579,6 +590,11 @@ impl Runner {
         };
         let text = reason.lines().next().unwrap_or_default();
         self.experiment.cluster.record(Event::Stopped { text, reason: error.stop_reason() })
+    }
+
+    /// Saves the stacks of programs, and prints those that may explain why the run cannot continue.
+    pub fn print_stacks(&self, error: &RunError) {
+        self.experiment.print_last_stacks(error);
     }
 
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.

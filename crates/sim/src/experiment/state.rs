@@ -18,6 +18,7 @@ mod read_back;
 mod reports;
 mod service;
 mod settings;
+mod stacks;
 mod unanswered;
 mod workload;
 

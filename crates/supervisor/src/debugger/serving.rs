@@ -8,11 +8,11 @@ use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, Deb
 use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
+use crate::code::code_file::CodeFiles;
 use crate::ids::Tid;
 use crate::instructions::length_of_last_instruction;
 use crate::machine::paths::LastLink;
 use crate::maps::{code_mappings, mappings_in};
-use crate::stalls::code_file::CodeFiles;
 use crate::state::Supervisor;
 
 /// When a panic has become an exit code, its stack is gone. In these functions it is still there.
@@ -123,13 +123,4 @@ impl Supervisor {
         }
         addresses
     }
-
-    // TEMPORARY
-    pub fn registers_of(&self, tid: Tid) -> Option<crate::registers::Registers> {
-        crate::registers::Registers::of(tid).ok()
-    }
-    pub fn describe_thread(&self, _: Tid) -> String {
-        String::new()
-    }
-    // END
 }

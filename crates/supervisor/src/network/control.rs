@@ -51,7 +51,10 @@ impl Supervisor {
             SupervisorOrder::Execute { number, words, errors_apart } => {
                 self.execute(number, errors_apart, &words, Stdio::null())?;
             }
-            SupervisorOrder::KillCommand { number } => self.kill_command(number)?,
+            SupervisorOrder::KillCommand { number } => {
+                self.save_timed_out_stacks(number);
+                self.kill_command(number)?;
+            }
             SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,
             SupervisorOrder::Input { text } => self.type_line(&text),
         }

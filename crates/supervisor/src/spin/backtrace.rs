@@ -16,12 +16,12 @@ use splitbrain_logs::running_frame_in;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask};
 
 use crate::abi::Address;
+use crate::code::symbols::{function_at, loaded_function};
 use crate::ids::Tid;
 use crate::instructions::SYSCALL;
 use crate::memory::AddressSpace;
 use crate::registers::{RED_ZONE, Registers};
 use crate::state::Supervisor;
-use crate::symbols::{function_at, loaded_function};
 use crate::tracing::{WaitStatus, wait_for};
 use crate::watchdog::Trigger;
 

@@ -122,6 +122,7 @@ impl Supervisor {
 
     fn give_up_on_loop(&mut self, tid: Tid) -> io::Result<()> {
         let place = self.place_of_loop(tid)?.map(|place| format!(", {place}")).unwrap_or_default();
+        self.save_last_stacks(tid);
         self.end = Some(ExitReason::Spinning(format!("is computing without ever blocking{place}")));
         Ok(())
     }

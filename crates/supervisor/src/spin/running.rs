@@ -102,6 +102,7 @@ impl Supervisor {
         mut resumption: Resumption,
         trigger: Option<Trigger>,
     ) -> io::Result<TraceEvent> {
+        self.save_requested_stacks(Some(tid));
         // A second signal might or might not merge with one that is pending.
         let mut trigger = if self.spin.interrupted.contains(&tid) { None } else { trigger };
         let watchdog = Arc::clone(&self.watchdog);

@@ -11,11 +11,11 @@ use nix::sys::ptrace;
 use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
+use crate::code::file::CodeFile;
 use crate::ids::{Pid, Tid};
 use crate::instructions::INT3;
 use crate::maps::{Mapping, code_mappings};
 use crate::registers::Registers;
-use crate::stalls::code_file::CodeFile;
 use crate::stalls::policy::{HitDecision, PlaceName, SiteDensity, StallPolicy};
 use crate::stalls::sites::sites_in;
 use crate::stalls::state::{Breakpoints, CodeSite};

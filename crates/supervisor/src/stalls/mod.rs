@@ -9,7 +9,6 @@
 //! | `policy.rs` | decides which hits become stalls |
 //! | `breakpoints.rs` | sets breakpoints in a process, and steps over them |
 //! | `sites.rs` | finds the instructions at which a function synchronizes |
-//! | `code_file.rs`, `go_functions.rs` | the functions of an ELF file |
 //! | `node.rs`, `state.rs` | the state of a node, a process and a thread |
 //! | `callers.rs` | finds the program's function that has made a syscall |
 //! | `unheld.rs` | reports processes that may race, but are never held |
@@ -18,8 +17,6 @@
 
 mod breakpoints;
 mod callers;
-pub mod code_file;
-mod go_functions;
 pub mod node;
 mod policy;
 mod sites;

@@ -7,8 +7,8 @@ use splitbrain_core::base::{Draw, NodeName, Time};
 use splitbrain_core::fault::ThreadPlan;
 use splitbrain_core::wire::supervisor::Observation;
 
+use crate::code::file::CodeFiles;
 use crate::ids::VirtualPid;
-use crate::stalls::code_file::CodeFiles;
 use crate::stalls::policy::StallPolicy;
 
 /// The stalls of a node whose script has the option `threads`.

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use splitbrain_core::base::Draw;
 
-use crate::stalls::code_file::{CodeFile, ElfFunction};
+use crate::code::file::{CodeFile, ElfFunction};
 use crate::stalls::policy::SiteDensity;
 use crate::stalls::state::CodeSite;
 

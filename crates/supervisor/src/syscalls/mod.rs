@@ -40,7 +40,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::{Handled, SyscallAction};
 use crate::ids::Tid;
-use crate::registers::Registers;
+use crate::registers::{Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
 pub use crate::syscalls::table::{LAST_SYSCALL, name_of};
@@ -56,6 +56,9 @@ pub enum Class {
     Skip,
     /// It fails without a stop, as it does on an older kernel or without privileges.
     Refuse(Errno),
+    /// Like `Refuse`, but some programs cannot do without it. To explain their deaths, it may fail in a stop that does
+    /// not count.
+    Deny(Errno),
     /// If `trap` stops it, `handler` decides. The stop counts as `cost` towards the end of the turn.
     Emulate { trap: Trap, handler: Handler, cost: u64 },
     /// Like `Pass`, unless the namespaces are emulated. Then the handler may return a result, in a stop that does not
@@ -92,6 +95,8 @@ pub struct Profile {
     pub has_network: bool,
     /// Whether the node has a terminal, which implies a network.
     pub has_terminal: bool,
+    /// Whether the syscalls of [`Class::Deny`] stop.
+    pub notes_refusals: bool,
     /// Whether threads can be held, also before they use the standard streams.
     pub has_stalls: bool,
     /// Whether the supervisor stands in for the node's namespaces.
@@ -136,6 +141,10 @@ pub fn cost_of(number: i64) -> u64 {
 pub fn handle(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     match class_of(syscall.number()) {
         Some(Class::Emulate { handler, .. } | Class::Namespaced(handler)) => handler(supervisor, tid, syscall),
+        Some(Class::Deny(errno)) => {
+            supervisor.note_refusal(tid, syscall.number(), failure(*errno));
+            Err(*errno)
+        }
         // A seccomp filter of the program itself has asked for the stop.
         Some(Class::Pass | Class::Skip | Class::Refuse(_)) => Ok(SyscallAction::PassThrough),
         None => {

@@ -323,6 +323,7 @@ impl Supervisor {
         let signal = timer_signal.unwrap_or(signal);
         log::debug!(target: SIGNALS, "thread {} receives signal {}", self.tasks.log_id(tid), signal.0);
         self.mark_syscall_interrupted(tid, signal)?;
+        self.save_stacks_if_fatal(tid, signal);
         Ok(Some(match signal {
             Signal::SIGBUS | Signal::SIGFPE | Signal::SIGILL | Signal::SIGTRAP | Signal::SIGSEGV => {
                 Resume::WithSignal(signal)

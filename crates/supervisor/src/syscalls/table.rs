@@ -8,7 +8,7 @@ use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::TRAP_MARK;
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
-use crate::syscalls::Class::{self, Namespaced, Pass, Refuse, Skip};
+use crate::syscalls::Class::{self, Deny, Namespaced, Pass, Refuse, Skip};
 use crate::syscalls::{
     DiskStops, Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, file_syncs, futex,
     ipc, open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
@@ -316,15 +316,19 @@ table! {
         SYS_init_module, SYS_finit_module, SYS_delete_module, SYS_bpf, SYS_fanotify_init, SYS_fanotify_mark,
         SYS_mount, SYS_umount2, SYS_pivot_root, SYS_open_tree, SYS_move_mount, SYS_fsopen, SYS_fsconfig, SYS_fsmount,
         SYS_fspick, SYS_mount_setattr, SYS_open_by_handle_at,
-    ], Refuse(Errno::PERM)),
+    ], Deny(Errno::PERM)),
     // Kernels are built with or without these, so programs do without them. `rseq` would show the CPU number.
     (&[
-        SYS_rseq, SYS_io_uring_setup, SYS_io_uring_enter, SYS_io_uring_register, SYS_perf_event_open, SYS_userfaultfd,
+        SYS_rseq,
         SYS_mbind, SYS_set_mempolicy, SYS_get_mempolicy, SYS_migrate_pages, SYS_move_pages, SYS_set_mempolicy_home_node,
         SYS_pkey_alloc, SYS_pkey_free, SYS_pkey_mprotect, SYS_memfd_secret, SYS_kcmp, SYS_modify_ldt,
+    ], Refuse(Errno::NOSYS)),
+    // These are optional too, but no C library or allocator probes for them.
+    (&[
+        SYS_io_uring_setup, SYS_io_uring_enter, SYS_io_uring_register, SYS_perf_event_open, SYS_userfaultfd,
         SYS_add_key, SYS_request_key, SYS_keyctl, SYS_quotactl, SYS_quotactl_fd,
         SYS_landlock_create_ruleset, SYS_landlock_add_rule, SYS_landlock_restrict_self,
-    ], Refuse(Errno::NOSYS)),
+    ], Deny(Errno::NOSYS)),
     // Recent syscalls, for which programs fall back on older ones.
     (&[
         SYS_clone3, SYS_openat2, SYS_epoll_pwait2, SYS_futex_waitv, SYS_sched_getattr, SYS_sched_setattr,

@@ -54,6 +54,17 @@ pub fn set_siginfo(tid: Pid, siginfo: &[u8; SIGINFO_SIZE]) -> io::Result<()> {
     check(unsafe { libc::ptrace(libc::PTRACE_SETSIGINFO, tid.as_raw(), UNUSED, siginfo.as_ptr()) })
 }
 
+/// Returns the `siginfo` of the signal at which a thread has stopped (`PTRACE_GETSIGINFO`).
+///
+/// # Errors
+/// `ESRCH`, or `EINVAL` in a group-stop.
+pub fn siginfo(tid: Pid) -> io::Result<[u8; SIGINFO_SIZE]> {
+    let mut siginfo = [0_u8; SIGINFO_SIZE];
+    // SAFETY: The kernel writes at most `SIGINFO_SIZE` bytes to `data`, at any alignment, and keeps no pointer to them.
+    check(unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO, tid.as_raw(), UNUSED, siginfo.as_mut_ptr()) })?;
+    Ok(siginfo)
+}
+
 /// Returns the signals that a thread blocks: bit `n - 1` is set for signal `n` (`PTRACE_GETSIGMASK`).
 ///
 /// # Errors

@@ -40,7 +40,7 @@ pub struct RunArguments {
     /// can control the clock of every node, and real time otherwise (see `master help manual virtual-time`).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
-    /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
+    /// Save a record of the run (output, trace, history, logs, stacks at a failure) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Overwrite the files that an earlier run saved in the --out directory. Other files in the directory are kept.

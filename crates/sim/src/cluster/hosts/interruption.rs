@@ -39,6 +39,16 @@ struct Leftovers {
     /// The processes of nodes, each with the function that kills it.
     nodes: BTreeMap<Pid, fn(Pid)>,
     temporary_directory: Option<PathBuf>,
+    before_kill: Option<KillListener>,
+}
+
+#[derive(Clone)]
+struct KillListener(Arc<dyn Fn() + Send + Sync>);
+
+impl fmt::Debug for KillListener {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("KillListener")
+    }
 }
 
 /// What a signal ends.
@@ -142,8 +152,23 @@ impl Interruption {
         self.leftovers().nodes.remove(&process);
     }
 
+    /// Has `listener` called before a signal or a limit kills nodes. It replaces that of an earlier run.
+    pub fn before_kill(&self, listener: impl Fn() + Send + Sync + 'static) {
+        self.leftovers().before_kill = Some(KillListener(Arc::new(listener)));
+    }
+
+    /// Calls that listener, if there is one.
+    pub fn prepare_kill(&self) {
+        // The listener may take a while, so the lock is released first.
+        let listener = self.leftovers().before_kill.clone();
+        if let Some(KillListener(listener)) = listener {
+            listener();
+        }
+    }
+
     /// Kills every node.
     pub fn end_all(&self) {
+        self.prepare_kill();
         for (process, kill) in &self.leftovers().nodes {
             kill(*process);
         }

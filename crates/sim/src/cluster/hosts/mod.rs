@@ -234,11 +234,32 @@ pub trait Spawner {
     /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
     fn save_user_files(&self, _name: NodeName) {}
 
+    /// Saves the stacks of programs at a failure. Returns the lines to print under it.
+    fn save_stacks(&self, _failure: &FailureMoment<'_>) -> String {
+        String::new()
+    }
+
     /// Starts a node that waits for `init`.
     ///
     /// # Errors
     /// The process cannot be started, or a node in memory cannot run the program.
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError>;
+}
+
+/// What a spawner needs to know of a failure.
+pub struct FailureMoment<'a> {
+    /// The time of the run.
+    pub now: Time,
+    /// The command that was being executed.
+    pub command: &'a str,
+    /// The message for the user.
+    pub text: &'a str,
+    /// Whether the run has waited in vain, so that even a thread that looks idle may be the cause.
+    pub is_hang: bool,
+    /// Whether the run ends here.
+    pub stops_run: bool,
+    /// Converts a time on the clock of a node.
+    pub time_of_run: &'a dyn Fn(NodeName, Time) -> Option<Time>,
 }
 
 /// What a spawner needs to know of a node.

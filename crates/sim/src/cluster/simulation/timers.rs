@@ -8,7 +8,7 @@
 
 use std::borrow::Cow;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::fault::{ClockFault, UnusedFault};
 use splitbrain_core::machine::AnyInput;
 use splitbrain_core::trace::{Event, NodeEvent};
@@ -19,6 +19,11 @@ use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
+    /// Returns the time of the run at which the clock of a node shows `reading`, if that is known.
+    pub(crate) fn time_of_reading(&self, name: NodeName, reading: Time) -> Option<Time> {
+        self.nodes.get(name)?.clock.time_of(reading)
+    }
+
     /// Changes a node's clock. `line` is the line of the script. Returns warnings about earlier faults of the clock
     /// that had no effect, and can no longer have one.
     ///

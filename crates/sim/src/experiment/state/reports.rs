@@ -334,7 +334,9 @@ impl Experiment {
         };
         self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: &shown })?;
-        self.print_origin(line, text, false)
+        self.print_origin(line, text, false)?;
+        self.print_stacks(text, program == Some(ProgramFailure::NotReady));
+        Ok(())
     }
 
     /// Reports a finding if the blockchain of a server is broken.

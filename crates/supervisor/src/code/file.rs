@@ -1,6 +1,7 @@
 //! The functions of an ELF file: from its symbols, or in a stripped file from Go's table and the unwind information.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
@@ -12,8 +13,10 @@ use object::{Object as _, ObjectSection as _, ObjectSegment as _, ObjectSymbol a
 use object::{RelocationTarget, SymbolKind};
 
 use crate::abi::Address;
+use crate::code::debug_info::{DebugInfo, SourcePlace};
+use crate::code::go_functions::{GO_TABLES, go_functions};
+use crate::code::go_lines::GoInstruction;
 use crate::maps::Mapping;
-use crate::stalls::go_functions::go_functions;
 
 /// The libraries of the C and C++ runtimes. Their callers get the breakpoints.
 const RUNTIME_LIBRARIES: [&str; 11] = [
@@ -47,7 +50,8 @@ impl CodeFiles {
 
 /// An executable or a shared library. Its addresses are those that it was linked for.
 pub struct CodeFile {
-    name: String,
+    path: String,
+    pub name: String,
     bytes: Vec<u8>,
     /// The addresses of each segment that the file has bytes for, and the offset of these.
     segments: Vec<(Range<u64>, u64)>,
@@ -55,10 +59,15 @@ pub struct CodeFile {
     pub functions: Vec<ElfFunction>,
     /// The symbols whose addresses the loader stores in the global offset table.
     imports: BTreeMap<u64, String>,
-    /// The addresses of `.eh_frame_hdr` and `.eh_frame`.
-    pub unwind_sections: Option<[Range<u64>; 2]>,
+    /// The addresses of sections.
+    pub eh_frame: Option<Range<u64>>,
+    pub eh_frame_hdr: Option<Range<u64>>,
+    go_table: Option<Range<u64>>,
     /// The addresses of the functions in Go's table. Those of C lie outside.
     go_code: Range<u64>,
+    /// The start of each function in that table.
+    go_starts: Vec<u64>,
+    debug_info: OnceCell<Option<DebugInfo>>,
 }
 
 /// A function in a [`CodeFile`].
@@ -76,10 +85,10 @@ impl CodeFile {
             .map(|it| (it.address()..it.address().saturating_add(it.file_range().1), it.file_range().0));
         let section =
             |name| object.section_by_name(name).map(|it| it.address()..it.address().saturating_add(it.size()));
-        let unwind_sections = section(".eh_frame_hdr").zip(section(".eh_frame")).map(<[_; 2]>::from);
         let mut functions = go_functions(&object).unwrap_or_default();
         let go_code =
             functions.first().zip(functions.last()).map(|(first, last)| first.addresses.start..last.addresses.end);
+        let go_starts = functions.iter().map(|function| function.addresses.start).collect();
         functions.extend(symbols(&object));
         functions.extend(unwound_functions(&object).unwrap_or_default());
         // The sort is stable, so the best name of a function comes first.
@@ -87,7 +96,36 @@ impl CodeFile {
         functions.dedup_by(|next, kept| kept.addresses.contains(&next.addresses.start));
         let (segments, imports) = (segments.collect(), imports(&object).unwrap_or_default());
         let name = path.rsplit('/').next()?.to_owned();
-        Some(Self { name, bytes, segments, functions, imports, unwind_sections, go_code: go_code.unwrap_or_default() })
+        Some(Self {
+            path: path.to_owned(),
+            name,
+            segments,
+            functions,
+            imports,
+            eh_frame: section(".eh_frame"),
+            eh_frame_hdr: section(".eh_frame_hdr"),
+            go_table: GO_TABLES.into_iter().find_map(section),
+            go_code: go_code.unwrap_or_default(),
+            go_starts,
+            debug_info: OnceCell::new(),
+            bytes,
+        })
+    }
+
+    /// See [`DebugInfo::places_at`].
+    pub fn places_at(&self, address: u64) -> Vec<SourcePlace> {
+        let info = self.debug_info.get_or_init(|| DebugInfo::read(self.path.as_ref(), &self.bytes));
+        info.as_ref().map(|info| info.places_at(address)).unwrap_or_default()
+    }
+
+    pub fn go_instruction(&self, address: u64) -> Option<GoInstruction<'_>> {
+        let index = self.go_starts.partition_point(|start| *start <= address).checked_sub(1)?;
+        let (table, offset) = (self.bytes_at(self.go_table.as_ref()?), address - self.go_starts[index]);
+        self.is_go_at(address).then_some(GoInstruction { table, function: index as u64, offset })
+    }
+
+    pub fn symbol_address(&self, name: &str) -> Option<u64> {
+        Some(object::File::parse(self.bytes.as_slice()).ok()?.symbol_by_name(name)?.address())
     }
 
     pub fn is_go_at(&self, address: u64) -> bool {
@@ -141,7 +179,21 @@ impl CodeFile {
         let is_of_cgo = |symbol: &String| symbol.starts_with("_cgo_") || symbol.starts_with("x_cgo_");
         let is_go = self.is_go_at(function.addresses.start);
         function.symbol.as_ref().is_some_and(|it| if is_go { is_of_go(it) } else { is_of_cgo(it) || is_of_v8(it) })
-            || RUNTIME_LIBRARIES.iter().any(|library| self.name.starts_with(library))
+            || self.is_runtime_library()
+    }
+
+    pub fn is_runtime_library(&self) -> bool {
+        RUNTIME_LIBRARIES.iter().any(|library| self.name.starts_with(library))
+    }
+
+    /// Returns whether a function is part of a runtime, or of the I/O of a standard library.
+    pub fn is_library(&self, function: &ElfFunction) -> bool {
+        const GO: [&str; 8] = ["os.", "net.", "io.", "bufio.", "fmt.", "log.", "crypto/", "golang.org/x/"];
+        const RUST: [&str; 4] = ["std::", "core::", "<std::", "<&std::"];
+        let (symbol, name) = (function.symbol.as_deref().unwrap_or_default(), self.name_of(function));
+        self.is_runtime(function)
+            || GO.iter().any(|it| symbol.starts_with(it))
+            || RUST.iter().any(|it| name.starts_with(it))
     }
 
     /// Returns the name of a function as people write it. Without a symbol that is its file and address.

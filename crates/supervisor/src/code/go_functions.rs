@@ -4,11 +4,13 @@
 
 use object::{Object as _, ObjectSection as _};
 
-use crate::stalls::code_file::ElfFunction;
+use crate::code::file::ElfFunction;
+use crate::code::go_lines::{GO_1_16, number_at};
 
-const GO_1_16: u64 = 0xffff_fffa;
 const GO_1_18: u64 = 0xffff_fff0;
 const GO_1_20: u64 = 0xffff_fff1;
+/// The names that the section of the table can have.
+pub const GO_TABLES: [&str; 2] = [".gopclntab", ".data.rel.ro.gopclntab"];
 /// The linker pads functions with `int3`.
 const PADDING: u8 = 0xcc;
 /// Functions start at multiples of this.
@@ -18,7 +20,7 @@ const SAMPLES: usize = 256;
 
 /// Returns the functions, unless the file has no table that fits its code.
 pub fn go_functions(object: &object::File<'_>) -> Option<Vec<ElfFunction>> {
-    let table = object.section_by_name(".gopclntab").or_else(|| object.section_by_name(".data.rel.ro.gopclntab"))?;
+    let table = GO_TABLES.iter().find_map(|name| object.section_by_name(name))?;
     let text = object.section_by_name(".text")?;
     let mut functions = parse(table.data().ok()?)?;
     let base = text.address().checked_add(find_start(&functions, text.data().ok()?)?)?;
@@ -42,10 +44,7 @@ fn find_start(functions: &[ElfFunction], code: &[u8]) -> Option<u64> {
 
 /// Returns the functions, with addresses that count from the first one.
 fn parse(table: &[u8]) -> Option<Vec<ElfFunction>> {
-    let number = |offset: u64, width: u64| {
-        let bytes = table.get(offset as usize..offset.checked_add(width)? as usize)?;
-        Some(bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte)))
-    };
+    let number = |offset, width| number_at(table, offset, width);
     let header = |field: u64| number(8 + 8 * field, 8);
     let (width, names, entries) = match number(0, 4)? {
         GO_1_16 => (8, header(2)?, header(6)?),

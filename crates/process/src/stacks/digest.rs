@@ -1,0 +1,78 @@
+//! Chooses the few stacks and frames that are printed under a failure. Idle servers get none.
+
+use splitbrain_container::{NamedFrame, Suspicion};
+use splitbrain_core::base::{NodeName, Span, beginning, counted};
+use splitbrain_sim::cluster::FailureMoment;
+
+use crate::stacks::text::{NodeThread, frame_lines, grouped};
+
+const MAX_STACKS: usize = 3;
+const MAX_THREADS_PER_STACK: usize = 2;
+const MAX_FRAMES: usize = 8;
+const MAX_LINE_BYTES: usize = 300;
+/// For how long the end of a process may explain a failure, unless it is a crash.
+const RECENT: Span = Span(1_000_000);
+
+/// Returns the lines to print under a failure. The nodes in `late` have not answered.
+pub(super) fn digest(threads: &[NodeThread], late: &[NodeName], failure: &FailureMoment<'_>) -> String {
+    let groups = grouped(suspects(threads, failure));
+    let mut lines: Vec<_> = groups.iter().take(MAX_STACKS).flat_map(|group| lines_of(group)).collect();
+    if groups.len() > MAX_STACKS {
+        lines.push(format!("… and {}", counted((groups.len() - MAX_STACKS) as u64, "more stack")));
+    }
+    if !late.is_empty() {
+        let names: Vec<_> = late.iter().map(NodeName::to_string).collect();
+        lines.push(format!("the stacks of {} could not be saved in time", names.join(", ")));
+    }
+    let text: String = lines.iter().map(|line| format!("    {}\n", beginning(line, MAX_LINE_BYTES))).collect();
+    if text.is_empty() { text } else { format!("  threads:\n{text}") }
+}
+
+/// Returns the threads that may explain a failure, first those of the nodes that it names.
+fn suspects<'t>(threads: &'t [NodeThread], failure: &FailureMoment<'_>) -> Vec<&'t NodeThread> {
+    let texts = [failure.command, failure.text.lines().next().unwrap_or_default()];
+    let words = texts.iter().flat_map(|text| text.split(|it: char| !it.is_ascii_alphanumeric()));
+    let named: Vec<NodeName> = words.filter_map(|word| word.parse().ok()).collect();
+    let is_suspect = |NodeThread { node, stack, ended, .. }: &&NodeThread| {
+        let is_concerned = named.contains(node) || !named.iter().any(|name| name.is_server());
+        let is_current = stack.ended.is_none() || ended.is_some_and(|time| time + RECENT >= failure.now);
+        let has_own_function = stack.frames.iter().any(|frame| frame.is_own && frame.function.is_some());
+        match stack.suspicion {
+            Suspicion::Crashed | Suspicion::Deadlocked => true,
+            Suspicion::Running => failure.stops_run,
+            Suspicion::Refused | Suspicion::Locked | Suspicion::Stuck => is_concerned && is_current,
+            Suspicion::None => failure.is_hang && is_concerned && stack.ended.is_none() && has_own_function,
+        }
+    };
+    let mut suspects: Vec<_> = threads.iter().filter(is_suspect).collect();
+    // Threads that merely wait would distract from a likely cause. An earlier crash may be unrelated.
+    let is_cause = |it: &&NodeThread| it.stack.suspicion > Suspicion::Stuck;
+    if suspects.iter().any(|it| is_cause(it) && it.ended.is_none_or(|time| time + RECENT >= failure.now)) {
+        suspects.retain(|it| is_cause(it) || it.stack.ended.is_some());
+    }
+    suspects.sort_by_key(|thread| !named.contains(&thread.node));
+    suspects
+}
+
+fn lines_of(group: &[&NodeThread]) -> Vec<String> {
+    let mut lines: Vec<_> = group.iter().take(MAX_THREADS_PER_STACK).map(|thread| thread.heading()).collect();
+    if group.len() > MAX_THREADS_PER_STACK {
+        lines.push(format!("and {} more with this stack", group.len() - MAX_THREADS_PER_STACK));
+    }
+    let mut frames = frame_lines(folded(&group[0].stack.frames));
+    if frames.len() > MAX_FRAMES {
+        frames.truncate(MAX_FRAMES - 1);
+        frames.push("  …".to_owned());
+    }
+    lines.extend(frames);
+    lines
+}
+
+/// Keeps the program's own frames, and the library functions that these have called.
+fn folded(frames: &[NamedFrame]) -> Vec<&NamedFrame> {
+    let Some(last) = frames.iter().rposition(|frame| frame.is_own) else {
+        return frames.iter().filter(|frame| frame.function.is_some()).take(MAX_FRAMES / 2).collect();
+    };
+    let runs = frames[..=last].chunk_by(|inner, outer| !inner.is_own && !outer.is_own);
+    runs.filter_map(<[NamedFrame]>::last).collect()
+}

@@ -1,0 +1,44 @@
+//! What a node keeps in order to save stacks.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use splitbrain_container::{SAVE_STACKS, StackFiles};
+
+use crate::code::file::CodeFiles;
+use crate::ids::VirtualPid;
+use crate::time::Nanoseconds;
+
+pub struct NodeStacks {
+    pub(super) output: StackFiles,
+    pub(super) code: RefCell<CodeFiles>,
+    /// Whether the master waits for the stacks of all threads.
+    pub is_requested: Arc<AtomicBool>,
+    /// Becomes readable at a request.
+    pub(super) wakeup: UnixStream,
+    /// How many ends of processes have been saved.
+    pub(super) saved_ends: usize,
+    /// The last refused syscall of each process that has not got over it.
+    pub(super) refusals: BTreeMap<VirtualPid, RefusedSyscall>,
+}
+
+pub(super) struct RefusedSyscall {
+    pub number: i64,
+    pub result: i64,
+    pub time: Nanoseconds,
+    pub later_syscalls: u32,
+}
+
+impl NodeStacks {
+    /// Begins to listen for the master's requests.
+    pub fn listen(output: StackFiles) -> io::Result<Self> {
+        let (is_requested, (wakeup, writer)) = (Arc::default(), UnixStream::pair()?);
+        signal_hook::flag::register(SAVE_STACKS as i32, Arc::clone(&is_requested))?;
+        signal_hook::low_level::pipe::register(SAVE_STACKS as i32, writer)?;
+        Ok(Self { output, code: RefCell::default(), is_requested, wakeup, saved_ends: 0, refusals: BTreeMap::new() })
+    }
+}

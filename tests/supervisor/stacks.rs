@@ -1,0 +1,187 @@
+//! The stacks that a failed run prints and saves.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+use std::sync::LazyLock;
+
+use regex::{Captures, Regex};
+use tempfile::TempDir;
+use test_needs::needs;
+
+use super::setup::{directory_with, stdout_of};
+use crate::support::binary::{Run, kill, record_of};
+use crate::support::waiting::wait_until;
+
+const FAILS: &str = "expect output s1 contains done within 3s";
+
+fn faulty() -> TempDir {
+    directory_with(&["cc", "-g", "-pthread"], "stacks/faulty.c")
+}
+
+fn script(fault: &str, commands: &str) -> String {
+    format!("run \"./program {fault}\" network=ip\ncluster servers=1\n{commands}\n")
+}
+
+/// Returns the standard error of a run that fails. Its record is in `out`.
+fn failure(directory: &TempDir, options: &[&str], script: &str) -> String {
+    errors_of(&Run::start_in(directory.path(), &[&["--out", "out", "--force"], options].concat(), script).end())
+}
+
+fn errors_of(output: &Output) -> String {
+    assert!(!output.status.success(), "{output:?}");
+    with_labels(&String::from_utf8_lossy(&output.stderr))
+}
+
+fn saved(record: &Path) -> String {
+    with_labels(&fs::read_to_string(record.join("nodes/s1/stacks")).unwrap())
+}
+
+/// Replaces each place in a program of these tests by the comment on that line, as in `[store]`.
+fn with_labels(text: &str) -> String {
+    static PLACE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"at (/.*/stacks/[a-z.]+):([0-9]+)").unwrap());
+    let label = |place: &Captures<'_>| {
+        let source = fs::read_to_string(&place[1]).unwrap();
+        let line = source.lines().nth(place[2].parse::<usize>().unwrap() - 1).unwrap();
+        format!("[{}]", line.split_once("// ").unwrap_or_default().1)
+    };
+    PLACE.replace_all(text, label).into_owned()
+}
+
+#[track_caller]
+fn assert_in_order(text: &str, parts: &[&str]) {
+    let mut rest = text;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("`{part}` is missing from:\n{text}")).1;
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_crash_shows_its_lines() {
+    let directory = faulty();
+    for (fault, parts) in [
+        ("null", ["SIGSEGV (null pointer, address 0x0) at 1.0", "store [store]", "apply [apply]\n      main [main]"]),
+        ("handler", ["SIGABRT", "handler [handler]", "store [store]"]),
+        ("callback", ["SIGSEGV", "a null pointer was called", "main [callback]"]),
+        ("vdso", ["SIGSEGV", "clock_gettime", "main [vdso]"]),
+        ("overflow", ["stack overflow", "recurse [recurse] (25", " times)"]),
+        ("child", ["thread 1001000", "SIGSEGV", "store [store]"]),
+    ] {
+        assert_in_order(&failure(&directory, &[], &script(fault, FAILS)), &parts);
+    }
+    let of_command = failure(&directory, &[], &script("serve", "exec s1 \"./program null\""));
+    assert_in_order(&of_command, &["failed: ", "store [store]"]);
+    let of_maelstrom = failure(&directory, &[], "run \"./program maelstrom\"\ncluster servers=1\nwait 2s\n");
+    assert_in_order(&of_maelstrom, &["error: ", "store [store]"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn debug_information_may_be_compressed_and_separate() {
+    let directory = faulty();
+    let split = "objcopy --only-keep-debug --compress-debug-sections=zlib program program.debug && \
+                 objcopy --strip-all --add-gnu-debuglink=program.debug program";
+    stdout_of(&Command::new("sh").args(["-c", split]).current_dir(&directory).output().unwrap());
+    assert_in_order(&failure(&directory, &[], &script("null", FAILS)), &["store [store]", "main [main]"]);
+    fs::write(directory.path().join("program.debug"), "damaged").unwrap();
+    assert_in_order(&failure(&directory, &[], &script("null", FAILS)), &["? in program+0x"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_deadlock_shows_its_cycle_everywhere_but_in_the_trace() {
+    let (directory, script) = (faulty(), script("deadlock", FAILS));
+    let parts = ["deadlocked", "thread 1001000 holds", "compact [compact]", "thread 10100 holds", "flush [flush]"];
+    assert_in_order(&failure(&directory, &[], &script), &parts);
+    let read = |name| with_labels(&fs::read_to_string(directory.path().join(name)).unwrap());
+    for name in ["out/trace.jsonl", "out/transcript.txt", "out/nodes/s1/log"] {
+        assert!(!read(name).contains("compact"), "{name}");
+    }
+    stdout_of(&Run::start_in(directory.path(), &["show", "out", "--html", "page.html"], "").end());
+    assert_in_order(&read("page.html"), &parts);
+    fs::create_dir(directory.path().join("scripts")).unwrap();
+    fs::write(directory.path().join("scripts/locks.txt"), script).unwrap();
+    let test = Run::start_in(directory.path(), &["test"], "").end();
+    assert_in_order(&with_labels(&String::from_utf8_lossy(&test.stdout)), &parts);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn the_stacks_of_an_idle_server_are_only_saved() {
+    let directory = faulty();
+    let record = directory.path().join("out");
+    let errors = failure(&directory, &[], &script("serve", &format!("{FAILS}\n{FAILS}")));
+    assert!(!errors.contains("threads:") && errors.contains("stacks: cat out/nodes/*/stacks"), "{errors}");
+    assert_in_order(&saved(&record), &["# s1 at 3.0", "waits in accept for fd 3 (TCP port 80)", "serve [serve]"]);
+    assert_eq!(saved(&record).matches("# s1").count(), 1);
+    failure(&directory, &[], &script("sleep", &format!("clock s1 rate=2\n{FAILS}")));
+    assert_in_order(&saved(&record), &["sleeps in", "until 50.0"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_run_that_passes_has_no_stacks() {
+    let directory = faulty();
+    stdout_of(&Run::start_in(directory.path(), &["--out", "out"], script("child", "wait 2s")).end());
+    for entry in fs::read_dir(directory.path().join("out/nodes/s1")).unwrap() {
+        assert!(!entry.unwrap().file_name().to_string_lossy().starts_with("stacks"));
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn timeouts_show_where_a_program_is() {
+    let directory = faulty();
+    let command = script("sleep", "exec s1 \"./program serve\"");
+    assert_in_order(&failure(&directory, &[], &command), &["failed: ", "serve [serve]"]);
+    let never_ready = "run \"./program serve\" port=81\ncluster servers=1\n";
+    assert_in_order(&failure(&directory, &[], never_ready), &["TCP port 80", "serve [serve]"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn limits_of_real_time_show_where_a_program_computes() {
+    let directory = faulty();
+    for limit in ["--step-limit=3", "--wall-limit=3"] {
+        assert_in_order(&failure(&directory, &[limit], &script("compute", FAILS)), &["is running", "[compute]"]);
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn an_interrupted_run_keeps_its_stacks() {
+    let directory = faulty();
+    let run = Run::start_in(directory.path(), &[], script("compute", FAILS));
+    wait_until("the program computes", || directory.path().join("computes").exists());
+    kill(run.process(), "INT");
+    let output = run.end();
+    assert_in_order(&errors_of(&output), &["interrupted", "is running", "[compute]"]);
+    assert!(record_of(&output).is_some() && errors_of(&output).contains("stacks: cat "));
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_refused_syscall_is_named_unless_the_program_has_carried_on() {
+    let (directory, blame) = (faulty(), "refused its syscall io_uring_setup with ENOSYS");
+    assert_in_order(&failure(&directory, &[], &script("refused", FAILS)), &[blame]);
+    assert!(!failure(&directory, &[], &script("probe", FAILS)).contains(blame));
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_rust_thread_that_waits_for_a_lock_is_shown() {
+    let directory = directory_with(&["rustc", "-g"], "stacks/locks.rs");
+    assert_in_order(&failure(&directory, &[], &script("", FAILS)), &["Mutex", "locks::main [again]"]);
+}
+
+#[needs(go, ptrace)]
+#[test]
+fn go_has_goroutines_and_keeps_its_lines_when_stripped() {
+    let directory = directory_with(&["go", "build"], "stacks/locks.go");
+    assert_in_order(&failure(&directory, &[], &script("", FAILS)), &["waits for a lock", "main.compact [again]"]);
+    stdout_of(&Command::new("strip").arg("program").current_dir(&directory).output().unwrap());
+    failure(&directory, &[], &script("", FAILS));
+    assert_in_order(&saved(&directory.path().join("out")), &["syscall.Pause", "main.main [pause]", "runtime.main"]);
+}
