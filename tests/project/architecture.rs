@@ -98,6 +98,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/process/src/listener.rs",
             "crates/process/src/pipes.rs",
             "crates/process/src/signals.rs",
+            "crates/process/src/stacks/collector.rs",
             "crates/sim/src/cluster/hosts/waits.rs",
             "crates/supervisor",
             "crates/golden/src/wall_time.rs",

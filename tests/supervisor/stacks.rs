@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use test_needs::needs;
 
 use super::setup::{directory_with, stdout_of};
-use crate::support::binary::{Run, kill, record_of};
+use crate::support::binary::{Run, kill, master_in, record_of};
 use crate::support::waiting::wait_until;
 
 const FAILS: &str = "expect output s1 contains done within 3s";
@@ -102,7 +102,7 @@ fn a_deadlock_shows_its_cycle_everywhere_but_in_the_trace() {
     assert_in_order(&read("page.html"), &parts);
     fs::create_dir(directory.path().join("scripts")).unwrap();
     fs::write(directory.path().join("scripts/locks.txt"), script).unwrap();
-    let test = Run::start_in(directory.path(), &["test"], "").end();
+    let test = Run::begin(master_in(directory.path()).arg("test").env("SPLITBRAIN_KEEP_MB", "0"), "").end();
     assert_in_order(&with_labels(&String::from_utf8_lossy(&test.stdout)), &parts);
 }
 
@@ -115,7 +115,7 @@ fn the_stacks_of_an_idle_server_are_only_saved() {
     assert!(!errors.contains("threads:") && errors.contains("stacks: cat out/nodes/*/stacks"), "{errors}");
     assert_in_order(&saved(&record), &["# s1 at 3.0", "waits in accept for fd 3 (TCP port 80)", "serve [serve]"]);
     assert_eq!(saved(&record).matches("# s1").count(), 1);
-    failure(&directory, &[], &script("sleep", &format!("clock s1 rate=2\n{FAILS}")));
+    failure(&directory, &[], &script("sleep", &format!("clock s1 rate 2\n{FAILS}")));
     assert_in_order(&saved(&record), &["sleeps in", "until 50.0"]);
 }
 

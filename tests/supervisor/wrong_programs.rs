@@ -67,6 +67,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let config = SupervisorConfig {
         debug_link: None,
+        stacks: None,
         emulated_mounts: None,
         name: "n0".parse().unwrap(),
         now: Default::default(),

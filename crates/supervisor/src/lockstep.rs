@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::{SupervisorConfig, die_of};
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::base::{Draw, NodeDate, beginning, limits};
+use splitbrain_core::base::{Draw, NodeDate, Time, beginning, limits};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
@@ -85,6 +85,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             continue;
         };
         let now = now.unwrap_or(0);
+        if let Some(stacks) = &mut supervisor.stacks {
+            stacks.step_time = Time(now);
+        }
         supervisor.follow_date(now * MICROSECOND, date);
         if let Some(debugger) = &mut supervisor.debugger {
             debugger.begin_step(step);

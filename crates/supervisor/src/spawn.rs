@@ -19,7 +19,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
     EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, exec_program, keep_capabilities, node_command,
-    not_started, restrict_socket_families,
+    not_started, restrict_socket_families_of_tracee,
 };
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
@@ -235,7 +235,7 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     Limits::default().apply_to_this_process()?;
     keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
     if profile.has_network {
-        restrict_socket_families()?;
+        restrict_socket_families_of_tracee()?;
     }
     trap_rdtsc()?;
     install_filter(profile)

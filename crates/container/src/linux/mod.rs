@@ -29,4 +29,4 @@ pub use sandbox::{
     ExceededLimit, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxReport, enter_own_mounts,
     is_disk_full, limit_folder, run_in_sandbox,
 };
-pub use socket_filter::restrict_socket_families;
+pub use socket_filter::{restrict_socket_families, restrict_socket_families_of_tracee};

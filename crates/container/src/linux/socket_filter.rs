@@ -27,12 +27,25 @@ const X32: u32 = 0x4000_0000;
 /// # Errors
 /// The kernel refuses the filter.
 pub fn restrict_socket_families() -> io::Result<()> {
+    install(&refuse(libc::ENOSYS))
+}
+
+/// Like [`restrict_socket_families`], but stops at a native `io_uring_setup`, which the tracer must refuse. Without a
+/// tracer the kernel does.
+///
+/// # Errors
+/// The kernel refuses the filter.
+pub fn restrict_socket_families_of_tracee() -> io::Result<()> {
+    install(&[instruction(libc::BPF_RET, libc::SECCOMP_RET_TRACE)])
+}
+
+fn install(on_native_ring: &[sock_filter]) -> io::Result<()> {
     let native = [libc::SYS_socket, libc::SYS_socketpair].map(|number| number as u32);
     let filter = [
         load(ABI),
-        if_equal(I386, &[load(NUMBER), socketcall(), syscalls([359, 360])].concat()),
-        if_equal(ARM, &syscalls([281, 288])),
-        syscalls(native),
+        if_equal(I386, &[load(NUMBER), socketcall(), syscalls([359, 360], &refuse(libc::ENOSYS))].concat()),
+        if_equal(ARM, &syscalls([281, 288], &refuse(libc::ENOSYS))),
+        syscalls(native, on_native_ring),
     ];
     seccompiler::apply_filter(&filter.concat()).map_err(|error| match error {
         seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => error,
@@ -41,7 +54,7 @@ pub fn restrict_socket_families() -> io::Result<()> {
 }
 
 /// Returns the filter for one ABI, in which `socket` and `socketpair` have these numbers.
-fn syscalls([socket, socketpair]: [u32; 2]) -> BpfProgram {
+fn syscalls([socket, socketpair]: [u32; 2], on_ring: &[sock_filter]) -> BpfProgram {
     let allowed = CONFINED_FAMILIES.map(|family| if_equal(family.cast_unsigned(), &allow()));
     let check_family = [load(FIRST_ARGUMENT), allowed.concat(), refuse(libc::EAFNOSUPPORT)].concat();
     [
@@ -49,7 +62,7 @@ fn syscalls([socket, socketpair]: [u32; 2]) -> BpfProgram {
         // Under its x32 number a syscall would also bypass the supervisor.
         branch(libc::BPF_JSET, X32, &refuse(libc::ENOSYS)),
         // A ring creates sockets without a syscall. The number is the same in all ABIs.
-        if_equal(libc::SYS_io_uring_setup as u32, &refuse(libc::ENOSYS)),
+        if_equal(libc::SYS_io_uring_setup as u32, on_ring),
         if_equal(socket, &check_family),
         if_equal(socketpair, &check_family),
         allow(),

@@ -36,12 +36,13 @@ fn suspects<'t>(threads: &'t [NodeThread], failure: &FailureMoment<'_>) -> Vec<&
     let is_suspect = |NodeThread { node, stack, ended, .. }: &&NodeThread| {
         let is_concerned = named.contains(node) || !named.iter().any(|name| name.is_server());
         let is_current = stack.ended.is_none() || ended.is_some_and(|time| time + RECENT >= failure.now);
-        let has_own_function = stack.frames.iter().any(|frame| frame.is_own && frame.function.is_some());
         match stack.suspicion {
             Suspicion::Crashed | Suspicion::Deadlocked => true,
             Suspicion::Running => failure.stops_run,
             Suspicion::Refused | Suspicion::Locked | Suspicion::Stuck => is_concerned && is_current,
-            Suspicion::None => failure.is_hang && is_concerned && stack.ended.is_none() && has_own_function,
+            Suspicion::None => {
+                failure.is_hang && is_concerned && stack.ended.is_none() && has_own_function(&stack.frames)
+            }
         }
     };
     let mut suspects: Vec<_> = threads.iter().filter(is_suspect).collect();
@@ -54,12 +55,21 @@ fn suspects<'t>(threads: &'t [NodeThread], failure: &FailureMoment<'_>) -> Vec<&
     suspects
 }
 
+fn has_own_function(frames: &[NamedFrame]) -> bool {
+    frames.iter().any(|frame| frame.is_own && frame.function.is_some())
+}
+
 fn lines_of(group: &[&NodeThread]) -> Vec<String> {
     let mut lines: Vec<_> = group.iter().take(MAX_THREADS_PER_STACK).map(|thread| thread.heading()).collect();
     if group.len() > MAX_THREADS_PER_STACK {
         lines.push(format!("and {} more with this stack", group.len() - MAX_THREADS_PER_STACK));
     }
-    let mut frames = frame_lines(folded(&group[0].stack.frames));
+    let mut frames = folded(&group[0].stack.frames);
+    // The bare addresses of a stripped program are worth their room only in a likely cause.
+    if group[0].stack.suspicion <= Suspicion::Stuck && !has_own_function(&group[0].stack.frames) {
+        frames.truncate(1);
+    }
+    let mut frames = frame_lines(frames);
     if frames.len() > MAX_FRAMES {
         frames.truncate(MAX_FRAMES - 1);
         frames.push("  …".to_owned());
@@ -70,7 +80,9 @@ fn lines_of(group: &[&NodeThread]) -> Vec<String> {
 
 /// Keeps the program's own frames, and the library functions that these have called.
 fn folded(frames: &[NamedFrame]) -> Vec<&NamedFrame> {
-    let Some(last) = frames.iter().rposition(|frame| frame.is_own) else {
+    // Below the last source line there is only the code that starts a program or a thread.
+    let last_line = frames.iter().rposition(|frame| frame.is_own && frame.place.starts_with("at "));
+    let Some(last) = last_line.or_else(|| frames.iter().rposition(|frame| frame.is_own)) else {
         return frames.iter().filter(|frame| frame.function.is_some()).take(MAX_FRAMES / 2).collect();
     };
     let runs = frames[..=last].chunk_by(|inner, outer| !inner.is_own && !outer.is_own);

@@ -8,7 +8,7 @@ use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, Deb
 use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
-use crate::code::code_file::CodeFiles;
+use crate::code::file::CodeFiles;
 use crate::ids::Tid;
 use crate::instructions::length_of_last_instruction;
 use crate::machine::paths::LastLink;

@@ -64,6 +64,7 @@ fn frames_at(file: &CodeFile, address: u64, directory: &Path) -> Vec<NamedFrame>
             && !function.as_ref().is_some_and(|it| starts_with_any(it.trim_start_matches('<'), &LIBRARY_FUNCTIONS))
             && !line.as_ref().is_some_and(|line| starts_with_any(line, &LIBRARY_SOURCES));
         let place = match line.as_deref().map(Path::new) {
+            Some(line) if !is_own => format!("at {}", line.file_name().unwrap_or_default().display()),
             Some(line) => format!("at {}", line.strip_prefix(directory).unwrap_or(line).display()),
             None if is_runtime && function.is_some() => format!("in {}", file.name),
             None => format!("in {}+{address:#x}", file.name),

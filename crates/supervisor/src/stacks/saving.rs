@@ -114,7 +114,7 @@ impl Supervisor {
     fn save_ended(&mut self, mut threads: Vec<ThreadStack>) {
         let Some(stacks) = &mut self.stacks else { return };
         for thread in &mut threads {
-            thread.ended = Some(Time(self.clock.now() / MICROSECOND));
+            thread.ended = Some(Time(self.clock.now() / MICROSECOND).max(stacks.step_time));
         }
         stacks.saved_ends += 1;
         let _ = stacks.output.append_ended(&threads);

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use splitbrain_container::{SAVE_STACKS, StackFiles};
+use splitbrain_core::base::Time;
 
 use crate::code::file::CodeFiles;
 use crate::ids::VirtualPid;
@@ -20,6 +21,8 @@ pub struct NodeStacks {
     pub is_requested: Arc<AtomicBool>,
     /// Becomes readable at a request.
     pub(super) wakeup: UnixStream,
+    /// The time of the current step. An order is executed before the clock advances to that.
+    pub step_time: Time,
     /// How many ends of processes have been saved.
     pub(super) saved_ends: usize,
     /// The last refused syscall of each process that has not got over it.
@@ -39,6 +42,14 @@ impl NodeStacks {
         let (is_requested, (wakeup, writer)) = (Arc::default(), UnixStream::pair()?);
         signal_hook::flag::register(SAVE_STACKS as i32, Arc::clone(&is_requested))?;
         signal_hook::low_level::pipe::register(SAVE_STACKS as i32, writer)?;
-        Ok(Self { output, code: RefCell::default(), is_requested, wakeup, saved_ends: 0, refusals: BTreeMap::new() })
+        Ok(Self {
+            output,
+            code: RefCell::default(),
+            is_requested,
+            wakeup,
+            step_time: Time(0),
+            saved_ends: 0,
+            refusals: BTreeMap::new(),
+        })
     }
 }
