@@ -1,17 +1,8 @@
-//! Formats results of syscalls and deadlines for the diagnostic log. It reads no memory of a tracee.
+//! Formats deadlines for the diagnostic log.
 
-use nix::errno::Errno;
 use splitbrain_core::base::Time;
 
 use crate::time::{MICROSECOND, Nanoseconds};
-
-/// Returns the result of a syscall as a number, or as the name of an errno.
-pub fn shown_result(result: i64) -> String {
-    match i32::try_from(result.wrapping_neg()).map(Errno::from_raw) {
-        Ok(Errno::UnknownErrno) | Err(_) => result.to_string(),
-        Ok(errno) => format!("{errno:?}"),
-    }
-}
 
 pub fn shown_deadline(deadline: Option<Nanoseconds>) -> String {
     match deadline {

@@ -213,10 +213,7 @@ impl Supervisor {
         let Some(wait) = self.tasks.unblock(tid) else { return };
         let resume = match wait.reason {
             WaitReason::Spinning { .. } | WaitReason::Stall => Resume::Continue,
-            _ => {
-                self.log_result(tid, &wait.syscall, result);
-                Resume::WithRegisters(wait.syscall.returning(result))
-            }
+            _ => Resume::WithRegisters(wait.syscall.returning(result)),
         };
         self.make_runnable(tid, resume);
         if let WaitReason::Throttled { since, .. } | WaitReason::Spinning { since, .. } = wait.reason {

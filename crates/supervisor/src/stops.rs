@@ -3,17 +3,16 @@
 use std::io;
 
 use nix::libc;
-use splitbrain_core::base::log_target::{SCHEDULER, SYSCALLS};
+use splitbrain_core::base::log_target::SCHEDULER;
 
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
-use crate::diagnostics::shown_result;
 use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::spin::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
-use crate::syscalls::{Class, class_of, cost_of, handle, name_of};
+use crate::syscalls::{Class, class_of, cost_of, handle};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
@@ -134,7 +133,6 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
-        log::trace!(target: SYSCALLS, "thread {} {} {:x?}", self.tasks.log_id(tid), name_of(syscall.number()), syscall.args());
         self.tasks[tid].last_syscall = syscall.number();
         self.tasks[tid].last_syscall_address = syscall.rewound().0.rip;
         self.note_syscall_of_spinner(tid, syscall.number());
@@ -167,14 +165,8 @@ impl Supervisor {
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
         let resume = match self.pace_syscall_loop(tid, &syscall, action) {
-            SyscallAction::PassThrough => {
-                log::debug!(target: SYSCALLS, "thread {} {} is passed through", self.tasks.log_id(tid), name_of(syscall.number()));
-                Resume::Continue
-            }
-            SyscallAction::Return(result) => {
-                self.log_result(tid, &syscall, result);
-                Resume::WithRegisters(syscall.returning(result))
-            }
+            SyscallAction::PassThrough => Resume::Continue,
+            SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),
             SyscallAction::PassAs(rewritten, after) => {
                 rewritten.store(tid)?;
                 Resume::ToUncountedExit(syscall, after)
@@ -216,12 +208,7 @@ impl Supervisor {
         if !exit.was_interrupted() {
             self.tasks[tid].interrupted = None;
         }
-        self.log_result(tid, &syscall, exit.result());
         Ok(Some(Resume::WithRegisters(exit)))
-    }
-
-    pub fn log_result(&self, tid: Tid, syscall: &Registers, result: i64) {
-        log::debug!(target: SYSCALLS, "thread {} {} = {}", self.tasks.log_id(tid), name_of(syscall.number()), shown_result(result));
     }
 
     /// Applies an action after which the syscall has no result yet.
@@ -288,7 +275,6 @@ impl Supervisor {
         if !matches!(reason, WaitReason::Throttled { .. }) {
             self.clock.count_block();
         }
-        log::debug!(target: SYSCALLS, "thread {} {} blocks", self.tasks.log_id(tid), name_of(syscall.number()));
         self.note_block_in_loop(tid, syscall.number(), &reason, deadline);
         // An attempt that finds nothing does not send the thread to the back.
         let ticket = match (&previous, &reason) {

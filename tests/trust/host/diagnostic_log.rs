@@ -46,16 +46,7 @@ fn the_log_changes_neither_the_trace_nor_the_record() {
     // The journal of file times has inodes of the host.
     let difference = Outcome::of(workspace.command("diff").args(["-r", "-x", "file-times", "off", "record"]));
     assert_eq!(difference.code, Some(0), "{difference:?}");
-    for part in [
-        "line 3: wait 1s",
-        "s1 has pid",
-        "s1 <- {",
-        "s1 t=0.1",
-        "nanosleep = 0",
-        "= ENOENT",
-        "waits for Sleep",
-        "signal 17",
-    ] {
+    for part in ["line 3: wait 1s", "s1 has pid", "s1 <- {", "s1 t=0.1", "waits for Sleep"] {
         assert!(log.contains(part), "the log lacks `{part}`");
     }
 }

@@ -8,14 +8,10 @@ pub const SEARCH: &str = "master::search";
 pub const PROCESSES: &str = "process::lifecycle";
 /// The lines between the master and those processes.
 pub const LINES: &str = "process::lines";
-/// The syscalls at which a program stops, and their results.
-pub const SYSCALLS: &str = "supervisor::syscalls";
 /// Threads that start, run, block and exit.
 pub const SCHEDULER: &str = "supervisor::scheduler";
-/// The signals that threads receive.
-pub const SIGNALS: &str = "supervisor::signals";
 /// Deadlines and timers.
 pub const TIME: &str = "supervisor::time";
 
 /// All modules.
-pub const ALL: [&str; 8] = [SCRIPT, SEARCH, PROCESSES, LINES, SYSCALLS, SCHEDULER, SIGNALS, TIME];
+pub const ALL: [&str; 6] = [SCRIPT, SEARCH, PROCESSES, LINES, SCHEDULER, TIME];

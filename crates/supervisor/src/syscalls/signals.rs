@@ -11,7 +11,6 @@ use nix::libc;
 use nix::sys::{ptrace, signal};
 use nix::unistd::getpgid;
 use rustix::io::Errno;
-use splitbrain_core::base::log_target::SIGNALS;
 
 use crate::abi::{Address, Iovec, NULL, Plain as _, Siginfo, SiginfoHead, Timespec, field_address};
 use crate::action::SyscallAction::{AwaitExit, Block, PassThrough, Return};
@@ -321,7 +320,6 @@ impl Supervisor {
         }
         let timer_signal = if signal == Signal::SIGSTOP { self.take_timer_signal(tid)? } else { None };
         let signal = timer_signal.unwrap_or(signal);
-        log::debug!(target: SIGNALS, "thread {} receives signal {}", self.tasks.log_id(tid), signal.0);
         self.mark_syscall_interrupted(tid, signal)?;
         self.save_stacks_if_fatal(tid, signal);
         Ok(Some(match signal {
