@@ -10,6 +10,7 @@
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
+//! - `syscall_log.rs` has the format of a supervisor's syscall log.
 //! - `removal.rs` removes the temporary directory of a master that was killed.
 
 mod command;
@@ -28,6 +29,7 @@ mod process_tree;
 mod removal;
 mod stack_files;
 mod supervisor_config;
+mod syscall_log;
 
 pub use command::{
     SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, exec_program, node_command, own_command,
@@ -47,3 +49,4 @@ pub use process_tree::{Orphans, follow_parent};
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
 pub use supervisor_config::{AdapterCommands, DiskConfig, NetworkConfig, SupervisorConfig};
+pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};

@@ -14,6 +14,7 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 use crate::config::RawPath;
 use crate::emulated_mounts::EmulatedMounts;
 use crate::stack_files::StackFiles;
+use crate::syscall_log::SyscallLogConfig;
 
 /// The configuration of a supervisor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -42,6 +43,8 @@ pub struct SupervisorConfig {
     pub network: Option<NetworkConfig>,
     /// Its disk, if the script can crash it or give the disk a fault.
     pub disk: Option<DiskConfig>,
+    /// Its syscall log, if the user wants to see that.
+    pub syscall_log: Option<SyscallLogConfig>,
     /// Its private directories, if the host refuses to mount them.
     pub emulated_mounts: Option<EmulatedMounts>,
 }

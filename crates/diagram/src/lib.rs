@@ -40,7 +40,7 @@ pub use drawing::{Drawing, DrawingSource};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
 pub use html::{PAGE_MARK, document, escaped};
-pub use merged_log::log_as_text;
+pub use merged_log::{LogMargin, LogRow, log_as_text, log_rows};
 pub use page::page;
 pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};

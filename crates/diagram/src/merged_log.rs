@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::wire::program_disk::DiskLoss;
 
 use crate::columns::{TIME, Tone, View};
@@ -39,22 +39,61 @@ pub(super) enum LogSource {
     Script(usize),
 }
 
+/// A line of the merged log as it is printed.
+#[derive(Debug)]
+pub struct LogRow {
+    /// The position of its event in the run.
+    pub moment: TimePoint,
+    /// Whether it is from the log of a node.
+    pub is_from_node: bool,
+    /// The whole line, with its line break.
+    pub text: String,
+}
+
 /// Returns the merged log as text. `paint` colours a string.
 #[must_use]
 pub fn log_as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
-    let name_width = diagram.nodes.iter().map(|node| diagram.services.label_of(*node).len()).fold(2, usize::max);
-    let mut out = String::new();
-    for line in merged_log(diagram).iter().filter(|line| line.is_in(diagram, view)) {
-        let time = paint(Tone::Faint, &padded(&format!("{} ", line.moment.at), TIME));
-        let name = padded(&line.node.map_or("──".to_owned(), |node| diagram.services.label_of(node)), name_width);
-        let mark = if matches!(line.source, LogSource::Log(_)) { "| " } else { "" };
-        let text = paint(line.tone(diagram), &visible(&line.text));
-        out += &format!("{time}{} {mark}{text}\n", paint(Tone::Command, &name));
-    }
+    let mut out: String = log_rows(diagram, view, paint).into_iter().map(|row| row.text).collect();
     if let Some(missing) = &diagram.missing {
         out += &paint(Tone::Loss, &format!("incomplete: {missing}\n"));
     }
     out
+}
+
+/// Returns the lines of the merged log that a view shows.
+#[must_use]
+pub fn log_rows(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> Vec<LogRow> {
+    let (mut rows, margin) = (Vec::new(), LogMargin::of(diagram));
+    for line in merged_log(diagram).iter().filter(|line| line.is_in(diagram, view)) {
+        let is_from_node = matches!(line.source, LogSource::Log(_));
+        let (start, mark) = (margin.text(line.moment.at, line.node, paint), if is_from_node { "| " } else { "" });
+        let text = format!("{start}{mark}{}\n", paint(line.tone(diagram), &visible(&line.text)));
+        rows.push(LogRow { moment: line.moment, is_from_node, text });
+    }
+    rows
+}
+
+/// The columns with the time and the node, with which each line begins.
+#[derive(Debug)]
+pub struct LogMargin<'a> {
+    diagram: &'a Diagram,
+    name_width: usize,
+}
+
+impl<'a> LogMargin<'a> {
+    /// Returns a margin that fits all nodes.
+    #[must_use]
+    pub fn of(diagram: &'a Diagram) -> Self {
+        let name_width = diagram.nodes.iter().map(|node| diagram.services.label_of(*node).len()).fold(2, usize::max);
+        Self { diagram, name_width }
+    }
+
+    /// Returns the beginning of a line.
+    #[must_use]
+    pub fn text(&self, at: Time, node: Option<NodeName>, paint: &dyn Fn(Tone, &str) -> String) -> String {
+        let name = padded(&node.map_or("──".to_owned(), |node| self.diagram.services.label_of(node)), self.name_width);
+        format!("{}{} ", paint(Tone::Faint, &padded(&format!("{at} "), TIME)), paint(Tone::Command, &name))
+    }
 }
 
 /// Returns all lines of the merged log.

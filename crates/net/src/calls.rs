@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
+use splitbrain_core::base::NodeName;
 
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::Direction;
@@ -203,6 +204,18 @@ impl Stack {
             .peer
             .filter(|peer| peer.port() != 0 && !matches!(socket.state(), TcpState::Closed | TcpState::SynSent));
         Ok(sockaddr_of(socket.family.shown(peer.ok_or(Errno::NOTCONN)?)))
+    }
+
+    /// Returns the local address and the peer's, also while connecting and after a reset.
+    #[must_use]
+    pub fn ends(&self, id: SocketId) -> (SocketAddr, Option<SocketAddr>) {
+        (self.sockets[id].local, self.sockets[id].peer)
+    }
+
+    /// On a shared machine, returns the other node that has the peer of a connection.
+    #[must_use]
+    pub fn peer_on_localhost(&self, id: SocketId) -> Option<NodeName> {
+        self.sockets[id].hop.map(|hop| hop.node)
     }
 
     /// Answers an `ioctl`.

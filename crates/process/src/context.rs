@@ -16,6 +16,7 @@ use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
+use crate::syscall_logs::SyscallLogs;
 
 /// The settings of successive runs. Clones share what these learn about programs.
 #[derive(Clone, Default)]
@@ -26,6 +27,7 @@ pub(super) struct LaunchContext {
     pub interruption: Interruption,
     pub time_mode: TimeMode,
     pub log_tail: LogTail,
+    pub syscall_logs: Option<Rc<SyscallLogs>>,
     /// The name of the bug that built-in servers have.
     pub planted_bug: Option<&'static str>,
     /// The number of this thread, if several threads execute runs at the same time.

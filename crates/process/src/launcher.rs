@@ -13,8 +13,8 @@ use std::rc::{Rc, Weak};
 use nix::unistd::Pid;
 use splitbrain_container::{
     DiskConfig, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
-    SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, encode_config, node_command, receive_descriptors, send_configs,
-    send_descriptors,
+    SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
+    receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
@@ -241,10 +241,15 @@ impl Launcher {
             file_times: RawPath::from(self.context.file_times.path()),
             stacks: self.context.stacks.as_ref().and(self.stack_files()),
             options: spec.options_of(self.name),
+            syscall_log: self.syscall_log(),
             network,
             emulated_mounts: None,
             disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
         })
+    }
+
+    pub fn syscall_log(&self) -> Option<SyscallLogConfig> {
+        self.context.syscall_logs.as_ref()?.config_of(self.name, self.beginning.incarnation)
     }
 
     /// Returns the slot in which the process may wait for the next run.
@@ -291,6 +296,10 @@ impl Launcher {
             let configs = encode_config(&GuardConfig::new(Guarded::Helper))
                 + &encode_config(&self.supervisor_config(None, &mut command)?);
             return self.spawn(command, NodeProcess::Guard, &configs).inspect(|pipes| self.collect_stacks_of(pipes));
+        }
+        if let Some(log) = self.syscall_log() {
+            // It exists only if an attempt under the supervisor has failed, which is no part of the run.
+            let _ = fs::remove_file(&log.file);
         }
         command.args(words);
         let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };

@@ -14,7 +14,7 @@
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
-//!   `log_tail.rs` reads the end of its log.
+//!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls.
 //! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
@@ -49,6 +49,7 @@ mod signals;
 mod stacks;
 mod stalled;
 mod starting;
+mod syscall_logs;
 mod timer_thread;
 mod user_files;
 mod wall_clock_host;
@@ -65,4 +66,5 @@ pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use signals::listen_for_signals;
 pub use stacks::STACKS_FILE;
+pub use syscall_logs::SyscallLogs;
 pub use wall_limit::WallLimit;

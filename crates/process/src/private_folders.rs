@@ -42,6 +42,7 @@ impl PrivateFolders<'_> {
         let (mut of_supervisor, mut paths) = (vec![&mut config.file_times], Vec::new());
         of_supervisor.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
         of_supervisor.extend(config.stacks.as_mut().map(|files| &mut files.directory));
+        of_supervisor.extend(config.syscall_log.as_mut().map(|log| &mut log.file));
         if let Some(network) = &mut config.network {
             let NetworkConfig {
                 hostname: _,

@@ -51,6 +51,7 @@ use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::starting;
+use crate::syscall_logs::SyscallLogs;
 use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
 
@@ -129,6 +130,13 @@ impl Processes {
     #[must_use]
     pub fn saving_stacks(mut self) -> Self {
         self.context.stacks = Some(StackCollector::new(&self.context.interruption));
+        self
+    }
+
+    /// Makes supervisors log the syscalls of their programs.
+    #[must_use]
+    pub fn logging_syscalls(mut self, logs: SyscallLogs) -> Self {
+        self.context.syscall_logs = Some(Rc::new(logs));
         self
     }
 

@@ -41,6 +41,7 @@ pub(super) struct ProcessHost {
     unanswered_init: Option<u64>,
     agreement: Option<Consistency>,
     wants_log: bool,
+    logs_syscalls: bool,
     ahead: LinesAhead,
     /// Whether the program has promised to start over when it gets another `init`.
     can_reset: bool,
@@ -97,6 +98,7 @@ impl ProcessHost {
             unanswered_init: None,
             agreement: None,
             wants_log: lines == LineCapture::Wanted,
+            logs_syscalls: launcher.syscall_log().is_some(),
             ahead: LinesAhead::default(),
             can_reset: false,
             next_run: launcher.idle_slot(),
@@ -401,7 +403,8 @@ impl Host for ProcessHost {
 
 impl SteppedProcess for ProcessHost {
     fn give_ahead(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
-        if self.runtime == Runtime::SupervisedSockets {
+        // If the run ended first, a syscall log would have an arbitrary part of the step.
+        if self.runtime == Runtime::SupervisedSockets || self.logs_syscalls {
             return false;
         }
         if self.ahead.are_over() {

@@ -31,6 +31,7 @@
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
 //! | `debugger/` | stops a process for `master debug` |
 //! | `diagnostics.rs` | values in the diagnostic log |
+//! | `syscall_log/` | the log of `master show --syscalls` |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
@@ -92,6 +93,7 @@ mod stalls;
 mod state;
 mod stops;
 mod streams;
+mod syscall_log;
 mod syscalls;
 mod tasks;
 mod terminal;
@@ -106,4 +108,4 @@ mod watchdog;
 pub use lockstep::supervise;
 pub use probes::{probe_breakpoints, probe_cpuid_faulting, probe_ptrace};
 pub use spawn::exec_traced;
-pub use syscalls::Profile as SyscallProfile;
+pub use syscalls::{Profile as SyscallProfile, syscall_names};

@@ -81,6 +81,7 @@ impl Supervisor {
 
     /// Handles `exit`: lets a thread exit, and wakes the thread that joins it.
     pub fn exit_thread(&mut self, tid: Tid) -> io::Result<()> {
+        self.log_thread_exit(tid);
         self.release_robust_futexes(tid);
         let Thread { pid, clear_child_tid, .. } = self.tasks[tid];
         // The joiner must find the word cleared. The kernel would not do that in time for a leader.
@@ -112,6 +113,7 @@ impl Supervisor {
         self.save_stack_if_refused(tid, code);
         let pid = self.tasks[tid].pid;
         if self.program.pid == Some(pid) && !self.outlives_program() {
+            self.log_process_exit(pid, &ExitReason::Exited(code));
             self.end = Some(ExitReason::Exited(code));
             return Ok(());
         }
@@ -157,6 +159,7 @@ impl Supervisor {
 
     fn on_process_exit(&mut self, pid: Pid, end: ExitReason) {
         log::info!(target: SCHEDULER, "process {} has ended: {end:?}", self.tasks[pid].virtual_pid);
+        self.log_process_exit(pid, &end);
         self.note_shutdown_crash(pid, &end);
         if self.program.pid == Some(pid) {
             if !self.outlives_program() {

@@ -22,6 +22,7 @@ use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
+use crate::syscall_log::state::SyscallLog;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
@@ -84,6 +85,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.send()?;
             continue;
         };
+        if let Some(log) = &mut supervisor.syscall_log {
+            log.step = step;
+        }
         let now = now.unwrap_or(0);
         if let Some(stacks) = &mut supervisor.stacks {
             stacks.step_time = Time(now);
@@ -178,6 +182,9 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());
+    if let Some(log) = &config.syscall_log {
+        supervisor.syscall_log = Some(SyscallLog::create(log)?);
+    }
     if let Some(disk) = &config.disk {
         let data =
             supervisor.data_directory.clone().ok_or_else(|| io::Error::other("the node has no data directory"))?;

@@ -16,6 +16,9 @@ impl Supervisor {
         if self.debugger.is_some() {
             return self.run_debugged(tid, resumption);
         }
+        if self.syscall_log.is_some() {
+            return self.run_logging_syscalls(tid, resumption);
+        }
         self.run_to_ptrace_stop(tid, resumption)
     }
 

@@ -94,6 +94,7 @@ impl Supervisor {
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
+            syscall_log: None,
             terminal: None,
             line_reader: None,
             console_status: ConsoleStatus::default(),

@@ -31,6 +31,7 @@ use crate::spin::state::NodeSpin;
 use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::streams::Streams;
+use crate::syscall_log::state::SyscallLog;
 use crate::tasks::Tasks;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{Nanoseconds, SECOND, UPTIME_SECONDS};
@@ -63,6 +64,8 @@ pub struct Supervisor {
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,
     pub streams: Streams,
+    /// `None` unless the user wants to see the syscalls of this node.
+    pub syscall_log: Option<SyscallLog>,
     /// `None` unless the script has asked for a terminal.
     pub terminal: Option<EmulatedTerminal>,
     /// What the master knows about the console.

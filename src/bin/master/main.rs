@@ -37,6 +37,7 @@ mod search_progress;
 mod short_help;
 mod show;
 mod snapshots;
+mod syscalls;
 mod test;
 
 use std::path::Path;

@@ -133,6 +133,7 @@ const COMMON: &[(&str, &[Row])] = &[
         &[
             ("html", "Write an HTML report"),
             ("logs", "Print the merged logs of all nodes"),
+            ("syscalls", "Print the syscalls of all nodes, like strace"),
             ("node", "Show only these nodes"),
             ("from", "Hide earlier events"),
             ("to", "Hide later events"),

@@ -11,16 +11,16 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
 use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, ToolError, Verdict, listed};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
+use splitbrain_core::trace::{Memory, Observer, Sink, TraceError, TraceHash, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
-    DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
-    Tone, View, columns, comparison_page, log_as_text, message_types, page, picture, read_diagram, read_states,
-    side_by_side, visible,
+    DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, LogMargin, MAX_PICTURE_HEIGHT, PAGE_MARK,
+    PICTURE_MARK, Tone, View, columns, comparison_page, log_as_text, log_rows, message_types, page, picture,
+    read_diagram, read_states, side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::whole_file::may_be_replaced;
-use splitbrain_process::TimeMode;
+use splitbrain_process::{SyscallLogs, TimeMode};
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{TRACE, stack_files};
 use splitbrain_sim::cluster::{Interruption, ReplayStop, Spawner, under_matching_revision};
@@ -28,9 +28,12 @@ use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, 
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, conclude, listen, open_trace, print_for_reader, read_source, scratch_directory, spawner_with_stacks, tell,
+    Extent, conclude, listen, open_trace, print_for_reader, processes, read_source, scratch_directory,
+    spawner_with_stacks, tell,
 };
 use crate::picture_watch::PictureWatch;
+use crate::syscalls;
+use crate::syscalls::merging::SyscallMerger;
 
 /// The width of lines that no terminal shows, in characters.
 const WIDTH: usize = 120;
@@ -53,6 +56,7 @@ struct DrawnRun {
     verdict: Verdict,
     /// What the run would have written to standard error, if that was kept back from a pager's screen.
     errors: String,
+    syscall_logs: Option<SyscallLogs>,
 }
 
 /// Draws a run, or two side by side.
@@ -100,8 +104,17 @@ struct Viewer<'a> {
 impl Viewer<'_> {
     fn show_one(&self, run: &mut DrawnRun, paint: Paint) -> Result<Verdict, ToolError> {
         let arguments = self.arguments;
-        let DrawnRun { name, trace, diagram, verdict, errors } = run;
+        let DrawnRun { name, trace, diagram, verdict, errors, syscall_logs } = run;
         let view = view(arguments, &[diagram])?;
+        if let Some(logs) = syscall_logs {
+            // A node that could not start has no log either, and the run's own error says why.
+            if *verdict != Verdict::Environment {
+                syscalls::check_nodes(arguments, logs, diagram, &view)?;
+            }
+            self.print_syscalls(logs, diagram, &view, paint)?;
+            print_for_reader(errors)?;
+            return Ok(if self.interruption.happened() { Verdict::Interrupted } else { *verdict });
+        }
         if let Some(file) = &arguments.svg {
             let picture = picture(diagram, name, &view).map_err(too_high)?;
             write(file, &picture)?;
@@ -128,6 +141,29 @@ impl Viewer<'_> {
         Ok(*verdict)
     }
 
+    fn print_syscalls(
+        &self,
+        logs: &SyscallLogs,
+        diagram: &Diagram,
+        view: &View,
+        paint: Paint,
+    ) -> Result<(), ToolError> {
+        let verdict = with_verdict(String::new(), true, diagram, view, paint);
+        let (before, after) = if io::stdout().is_terminal() { ("", &*verdict) } else { (&*verdict, "") };
+        print_for_reader(before)?;
+        let mut rows = log_rows(diagram, view, paint);
+        rows.retain(|row| self.arguments.logs || !row.is_from_node);
+        let (margin, out) = (LogMargin::of(diagram), &mut BufWriter::new(io::stdout()));
+        let merger =
+            SyscallMerger { diagram, view, margin, rows: rows.into(), paint, out, interruption: self.interruption };
+        match merger.write(logs) {
+            Err(source) if source.kind() != io::ErrorKind::BrokenPipe => {
+                Err(SystemError { attempt: "print the syscall log".to_owned(), source }.into())
+            }
+            Ok(()) | Err(_) => print_for_reader(after),
+        }
+    }
+
     /// Reads a recorded run, or runs a script. `folder` is for the files of that run.
     fn draw(&self, run: &ChosenRun<'_>, folder: &Path) -> Result<DrawnRun, ToolError> {
         let arguments = self.arguments;
@@ -140,7 +176,7 @@ impl Viewer<'_> {
         let is_watched =
             arguments.svg.is_some() && has_fixed_nodes && arguments.why.is_none() && arguments.around.is_none();
         let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
-        let (trace, verdict, gaps) = match saved_trace(run.source) {
+        let (trace, verdict, gaps, syscall_logs) = match saved_trace(run.source) {
             Some(_) if arguments.warnings.deny_warnings => {
                 return Err(ToolError::usage("--deny-warnings needs a script; a saved run is only shown"));
             }
@@ -151,13 +187,13 @@ impl Viewer<'_> {
                 if let Some(watch) = &watch {
                     watch.read(&trace);
                 }
-                (trace, Verdict::Passed, Vec::new())
+                (trace, Verdict::Passed, Vec::new(), None)
             }
             None => {
                 fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
                 let trace = folder.join(TRACE);
-                let (verdict, gaps) = self.record(run, errors.clone(), watch.as_ref(), &trace)?;
-                (trace, verdict, gaps)
+                let (verdict, gaps, syscall_logs) = self.record(run, errors.clone(), watch.as_ref(), &trace)?;
+                (trace, verdict, gaps, syscall_logs)
             }
         };
         if watch.is_some_and(|watch| watch.is_too_high()) {
@@ -181,7 +217,7 @@ impl Viewer<'_> {
             Some(errors) if verdict > Verdict::Failed => errors.text(),
             _ => String::new(),
         };
-        Ok(DrawnRun { name, trace, diagram, verdict, errors })
+        Ok(DrawnRun { name, trace, diagram, verdict, errors, syscall_logs })
     }
 
     /// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
@@ -191,7 +227,7 @@ impl Viewer<'_> {
         errors: Option<Memory>,
         watch: Option<&PictureWatch>,
         trace: &Path,
-    ) -> Result<(Verdict, Vec<Gap>), ToolError> {
+    ) -> Result<(Verdict, Vec<Gap>, Option<SyscallLogs>), ToolError> {
         let Self { arguments, interruption, .. } = *self;
         let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters.set)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
@@ -200,6 +236,13 @@ impl Viewer<'_> {
         if !in_process && arguments.plant.is_some() {
             return Err(ToolError::usage("--plant works only with the built-in servers, but the script uses `run`"));
         }
+        let nodes = trace.with_file_name("nodes");
+        let prepare_logs = || syscalls::prepare_logs(arguments, &script.statements, self.directory, &nodes);
+        let syscall_logs = arguments.syscalls.then(prepare_logs).transpose()?;
+        let spawner = match syscall_logs.clone() {
+            Some(logs) => Box::new(processes(nodes, &arguments.limits, interruption).logging_syscalls(logs)),
+            None => self.spawner(in_process, nodes),
+        };
         let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
         let lines = TraceLines::new(match watch {
             Some(watch) => Sink::new("a file", watch.trace(BufWriter::new(file), trace)),
@@ -213,11 +256,17 @@ impl Viewer<'_> {
                 (None, Some(watch)) => Sink::new("standard error", watch.errors(standard_error())),
                 (None, None) => Sink::new("standard error", standard_error()),
             },
-            ..RunOptions::silent(self.spawner(in_process, trace.with_file_name("nodes")), interruption)
+            ..RunOptions::silent(spawner, interruption)
         };
         let _limit = arguments.limits.limit(interruption)?;
-        let outcome = run_script(&script, options, vec![Box::new(lines)]);
-        Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps))
+        let hash = arguments.trace_hash.then(TraceHash::default);
+        let mut observers: Vec<Box<dyn Observer>> = vec![Box::new(lines)];
+        observers.extend(hash.clone().map(|hash| Box::new(hash) as _));
+        let outcome = run_script(&script, options, observers);
+        if let Some(hash) = hash {
+            tell(format_args!("trace hash: {}", hash.text()));
+        }
+        Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps, syscall_logs))
     }
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
@@ -291,6 +340,11 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, ToolErro
     let ShowArguments { source, other, seed, protocol, .. } = arguments;
     let sources: Vec<_> = std::iter::once(source).chain(other).collect();
     let count = sources.len().max(seed.len()).max(protocol.len());
+    if arguments.syscalls {
+        syscalls::check_options(arguments, count, saved_trace(source).is_some())?;
+    } else if arguments.logs && !arguments.message_type.is_empty() {
+        return Err(ToolError::usage("--logs shows no messages, so --type can be used with it only for --syscalls"));
+    }
     if count > 2 {
         return Err(ToolError::usage("at most two runs can be shown side by side"));
     }
@@ -351,7 +405,7 @@ fn chosen_part(arguments: &ShowArguments) -> View {
     View {
         width: width().unwrap_or(WIDTH),
         nodes: arguments.node.iter().filter_map(|name| name.parse().ok()).collect(),
-        types: arguments.message_type.clone(),
+        types: if arguments.syscalls { Vec::new() } else { arguments.message_type.clone() },
         from: Time(0) + arguments.from.unwrap_or_default(),
         to: arguments.to.map_or(Time(u64::MAX), |to| Time(0) + to),
         past: None,

@@ -79,6 +79,10 @@ impl Tokens {
         self.by_cookie.get(&cookie).copied()
     }
 
+    pub fn socket_with_inode(&self, inode: HostInode) -> Option<SocketId> {
+        self.by_socket.iter().find(|(_, token)| token.inode == inode).map(|(socket, _)| *socket)
+    }
+
     /// Returns `None` for a socket that the program does not have.
     pub fn get(&self, socket: SocketId) -> Option<&Token> {
         self.by_socket.get(&socket)

@@ -43,7 +43,7 @@ use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
-pub use crate::syscalls::table::{LAST_SYSCALL, name_of};
+pub use crate::syscalls::table::{LAST_SYSCALL, name_of, syscall_names};
 
 /// Decides what becomes of the syscall at whose entry a thread has stopped.
 type Handler = fn(&mut Supervisor, Tid, &Registers) -> Handled;

@@ -144,6 +144,11 @@ pub fn name_of(number: i64) -> &'static str {
     NAMES.iter().find(|(known, _)| *known == number).map_or("unknown", |(_, name)| name.trim_start_matches("SYS_"))
 }
 
+/// Returns the number and the name of each syscall that `libc` names.
+pub fn syscall_names() -> impl Iterator<Item = (i64, &'static str)> {
+    NAMES.iter().filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
+}
+
 // Each row has syscall numbers, and their class. Syscalls that `libc` does not name yet are numbers.
 table! {
     // Time.

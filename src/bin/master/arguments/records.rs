@@ -77,6 +77,7 @@ pub struct ReplayArguments {
   master show SCRIPT --node s1,s2 --from 3s
   master show SCRIPT --why 'get c1 x'         show what led to the response
   master show SCRIPT --logs                   merge the logs of all nodes
+  master show SCRIPT --syscalls --node s1     list syscalls, like strace
   master show SCRIPT --html run.html          write an HTML report
   master show SCRIPT --seed 1,2               show two runs side by side")]
 pub struct ShowArguments {
@@ -96,12 +97,22 @@ pub struct ShowArguments {
     pub svg: Option<PathBuf>,
     /// Print the logs of all nodes instead of the diagram, merged with faults, operations and script commands in the
     /// order of virtual time. Lines are not truncated.
-    #[arg(long, conflicts_with_all = ["other", "html", "svg", "message_type", "why"])]
+    #[arg(long, conflicts_with_all = ["other", "html", "svg", "why"])]
     pub logs: bool,
+    /// Print the syscalls, signals and exits of supervised programs instead of the diagram, like `strace -f -yy` in
+    /// virtual time, merged with faults, operations and script commands. A syscall that blocks appears twice, the second
+    /// time with its result and duration. Buffers are cut after 128 bytes, and arrays after 16 elements. This does not
+    /// change the run, and can be combined with --logs.
+    #[arg(long)]
+    pub syscalls: bool,
+    /// Print the hash of the trace, as `master --trace-hash` does (used to test that the log changes nothing).
+    #[arg(long, hide = true, requires = "syscalls")]
+    pub trace_hash: bool,
     /// Show only these nodes or named services (comma-separated).
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub node: Vec<String>,
-    /// Show only messages of these types (comma-separated). The type `io` shows each disk call.
+    /// Show only messages of these types (comma-separated). The type `io` shows each disk call. With --syscalls,
+    /// show only the syscalls with these names, such as `openat,fsync`.
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     pub message_type: Vec<String>,
     /// Hide events before this time, such as 3s or 1500ms.
