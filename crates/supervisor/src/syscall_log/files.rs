@@ -83,6 +83,7 @@ impl SyscallLog {
         let ip = match i32::from(u16::from_ne_bytes(*family)) {
             libc::AF_INET => IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?),
             libc::AF_INET6 => IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?),
+            libc::AF_UNIX if is_autobound(rest) => return Some("@?".to_owned()),
             libc::AF_UNIX if rest.starts_with(&[0]) => {
                 return Some(format!("@{}", self.quoted(&rest[1..], rest.len())));
             }
@@ -137,4 +138,9 @@ impl SyscallLog {
         }
         (text, index == bytes.len())
     }
+}
+
+/// Returns whether a name is one that the kernel chooses at random. See "Autobind feature" in unix(7).
+fn is_autobound(name: &[u8]) -> bool {
+    matches!(name, [0, digits @ ..] if digits.len() == 5 && digits.iter().all(u8::is_ascii_hexdigit))
 }

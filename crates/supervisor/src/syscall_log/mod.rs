@@ -18,21 +18,21 @@ mod files;
 mod signatures;
 pub mod state;
 
-use std::io;
+use std::{fs, io};
 
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_container::SyscallRecordKind::{Entry, Event, Exit};
 
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::process::has_handler;
+use crate::process::{field_in, has_handler};
 use crate::registers::{Registers, failure};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscall_log::constants::signal_name;
 use crate::syscall_log::decoding::SyscallDecoder;
 use crate::syscall_log::state::{PendingSyscall, SyscallLog};
 use crate::syscalls::name_of;
-use crate::tracing::{Resumption, Signal, Until, WaitStatus, blocked_signals, is_in_syscall, pending_signals};
+use crate::tracing::{Resumption, Signal, Until, WaitStatus, is_in_syscall, pending_signals};
 
 const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 /// The request of `arch_prctl` that `instructions.rs` puts before each program.
@@ -108,10 +108,12 @@ impl Supervisor {
 
     /// A single step has no stop at the entry of a syscall, so this looks at the instruction.
     fn step_logging_syscalls(&mut self, tid: Tid, resumption: Resumption) -> io::Result<WaitStatus> {
-        let (pid, thread, signal) = (self.tasks[tid].pid, self.tasks[tid].virtual_tid, resumption.signal);
+        let (pid, thread) = (self.tasks[tid].pid, self.tasks[tid].virtual_tid);
+        // The kernel queues the signal of a timer again if it is blocked.
+        let signal = if is_blocked(tid, resumption.signal) { Signal::NONE } else { resumption.signal };
         self.log_result_if_final(tid);
         let before = Registers::of(tid)?;
-        if signal != Signal::NONE && has_handler(pid, signal) && !signal.is_in(blocked_signals(tid)) {
+        if signal != Signal::NONE && has_handler(pid, signal) {
             let status = self.run_to_ptrace_stop(tid, resumption)?;
             if let WaitStatus::Stopped(_, Signal::SIGTRAP) = status {
                 self.log_interruption(tid, &Registers::of(tid)?);
@@ -218,4 +220,14 @@ impl Supervisor {
     fn syscall_log_mut(&mut self) -> &mut SyscallLog {
         self.syscall_log.as_mut().expect("node has a syscall log")
     }
+}
+
+/// Unlike ptrace, `/proc` has the temporary mask of a syscall such as `sigsuspend`.
+fn is_blocked(tid: Tid, signal: Signal) -> bool {
+    if signal == Signal::NONE {
+        return false;
+    }
+    let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
+    let mask = field_in(&status, "SigBlk:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
+    mask.is_some_and(|mask| signal.is_in(mask))
 }

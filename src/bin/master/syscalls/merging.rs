@@ -65,7 +65,7 @@ impl SyscallMerger<'_> {
             self.write_failed_step(log, failure.unwrap_or(end))?;
         }
         for log in open.values() {
-            self.write_unfinished(log, end, "still blocked at the end of the run")?;
+            self.write_unfinished(log, end, "unfinished at the end of the run")?;
         }
         self.write_rows_until(end)?;
         if let Some(missing) = &self.diagram.missing {
