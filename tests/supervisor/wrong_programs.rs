@@ -79,6 +79,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
         options: Default::default(),
         network: None,
         disk: None,
+        syscall_log: None,
     };
     let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} counts-in-init");
     supervisor.args(&SUPERVISOR_COMMAND[1..]).args(["sh", "-c", &program]).env("SPLITBRAIN_TURN_SECONDS", "1");

@@ -52,7 +52,7 @@ impl SyscallDecoder<'_> {
             (kind, _) => self.value(kind, result.cast_unsigned(), 0),
         };
         let treatment = match (class_of(self.syscall.number()), self.syscall.number()) {
-            (None | Some(Class::Refuse(_)), _) => "refused",
+            (None | Some(Class::Refuse(_) | Class::Deny(_)), _) => "refused",
             (_, libc::SYS_clone | libc::SYS_unshare) if result == -i64::from(libc::EPERM) => "refused",
             (Some(Class::Skip), _) => "skipped",
             (_, libc::SYS_sync) if self.supervisor.disk.is_none() => "skipped",

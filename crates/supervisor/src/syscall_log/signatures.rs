@@ -278,7 +278,7 @@ mod tests {
         for (number, name) in syscall_names() {
             match rows.iter().position(|row| *row == name) {
                 Some(index) => _ = rows.remove(index),
-                None if matches!(class_of(number), Some(Class::Refuse(_))) => {}
+                None if matches!(class_of(number), Some(Class::Refuse(_) | Class::Deny(_))) => {}
                 None => missing.push(name),
             }
         }

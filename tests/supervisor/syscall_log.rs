@@ -1,0 +1,202 @@
+//! Tests `master show --syscalls`.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use super::setup::directory_with;
+use crate::support::binary::{Run, master_in};
+use crate::support::hosts::master_on;
+use crate::support::messages::assert_output;
+
+const IDLE_SERVER: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+const REQUEST: &str = "run \"./program serve\" network=ip\ncluster servers=1 clients=1\nclock s1 rate 2\n\
+                       exec c1 \"./program ask\"\nwait 1s\nkill s1\nrestart s1\nwait 1s\n";
+const THREADS: &str = "run \"sleep 1000\" network=ip threads=scripted\n\
+                       stall s1 for 5ms at \"syscall write\"\nstall s1 for 2ms at \"count\" hit 2\n\
+                       cluster servers=1\nexec s1 \"./program threads\" within 100s\n";
+
+fn program() -> TempDir {
+    directory_with(&["cc", "-pthread", "-w"], "syscall_log/program.c")
+}
+
+fn show(directory: &Path, script: &str, options: &str) -> Output {
+    fs::write(directory.join("script.txt"), script).unwrap();
+    Run::begin(master_in(directory).args(["show", "--syscalls"]).args(options.split(' ')), "").end()
+}
+
+/// Returns the log of a script, after checking that it repeats and does not change the run.
+fn checked_log(master: impl Fn(&Path) -> Command, directory: &TempDir, script: &str, code: i32) -> String {
+    fs::write(directory.path().join("script.txt"), script).unwrap();
+    let run = |words: &[&str]| {
+        let output = Run::begin(master(directory.path()).args(words).args(["script.txt", "--trace-hash"]), "").end();
+        let errors = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{errors}");
+        let hash = errors.lines().find(|line| line.starts_with("trace hash: ")).unwrap().to_owned();
+        (hash, String::from_utf8(output.stdout).unwrap())
+    };
+    let [(hash, log), (_, again)] = [(); 2].map(|()| run(&["show", "--syscalls"]));
+    assert_eq!(hash, run(&[]).0);
+    assert_eq!(log.lines().zip(again.lines()).find(|(one, other)| one != other), None);
+    assert_eq!(log.len(), again.len());
+    log
+}
+
+/// Removes what depends on the C library: addresses, and the syscalls before `main`.
+fn portable(log: &str) -> String {
+    let (mut text, mut is_loading) = (String::new(), false);
+    for line in log.lines() {
+        is_loading = (is_loading || line.contains("] execve(")) && !line.contains(" ── ");
+        if !is_loading && !line.contains("] clock_nanosleep(") {
+            let words = line.split_inclusive(['(', ' ', ',', ')']).map(|word| match word.strip_prefix("0x") {
+                Some(rest) if rest.len() > 4 => format!("ADDRESS{}", &rest[rest.len() - 1..]),
+                _ => word.to_owned(),
+            });
+            text.extend(words.chain(["\n".to_owned()]));
+        }
+        is_loading &= !line.contains("] umask(");
+    }
+    text
+}
+
+#[needs(ptrace, cc, fixed_addresses)]
+#[test]
+fn files_signals_and_exits_appear_as_the_program_sees_them() {
+    let script =
+        format!("{IDLE_SERVER}exec s1 \"./program files {{data}}\"\nexec s1 \"./program signals\" within 5s\n");
+    assert_output!(portable(&checked_log(master_in, &program(), &script, 0)));
+}
+
+#[needs(ptrace, cc, fixed_addresses)]
+#[test]
+fn peers_and_a_deadlock_appear_in_the_time_of_the_run() {
+    assert_output!(portable(&checked_log(master_in, &program(), REQUEST, 0)));
+}
+
+#[needs(ptrace, cc)]
+#[test]
+fn a_maelstrom_node_is_logged_until_its_crash() {
+    let script = "run \"./program maelstrom\"\ncluster servers=1\nwait 2s\n";
+    let log = portable(&checked_log(master_in, &program(), script, 3));
+    assert_output!(log.split_inclusive('\n').filter(|line| line.contains(" s1 [")).collect::<String>());
+}
+
+#[needs(ptrace, cc)]
+#[test]
+fn a_power_loss_cuts_off_a_syscall() {
+    let script = "run \"sh -c 'sleep 1; ./program files {data}'\" network=ip\ncluster servers=1\n\
+                  crash s1 after 3 calls\nwait 2s\n";
+    let log = checked_log(master_in, &program(), script, 0);
+    assert!(log.contains("/file>, 0x8, 1) = ? (never returned)") && !log.contains("fsync("), "{log}");
+}
+
+#[needs(ptrace, cc)]
+#[test]
+fn threads_stalls_and_forks_run_as_without_the_log() {
+    let directory = program();
+    let random =
+        "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"./program threads\" within 100s\n";
+    checked_log(master_in, &directory, random, 0);
+    let log = checked_log(master_in, &directory, THREADS, 0);
+    assert_eq!(log.matches(", \"\", 0) = 0").count(), 600);
+    for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0", "pause() = ? (never returned)"] {
+        assert!(log.contains(part), "{part}: {log}");
+    }
+}
+
+#[needs(ptrace, cc)]
+#[test]
+fn the_log_repeats_without_namespaces_and_with_random_addresses() {
+    let script = format!("{REQUEST}exec s1 \"./program files /tmp\"\n");
+    let log = checked_log(|directory| master_on("docker", directory), &program(), &script, 0);
+    for part in ["futex(#1, FUTEX_WAIT", "fsync(3</tmp/file>) = 0", "<TCP:[s1:80->c1:"] {
+        assert!(log.contains(part), "{part}: {log}");
+    }
+}
+
+#[needs(ptrace, go, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn go_runs_as_without_the_log() {
+    let script = format!("{IDLE_SERVER}exec s1 \"sh -c 'sleep 1 | ./program'\" within 30s\n");
+    let log = checked_log(master_in, &directory_with(&["go", "build"], "blocked_read.go"), &script, 0);
+    assert!(log.contains("] epoll_pwait("), "{log}");
+}
+
+#[needs(ptrace, etcd, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn etcd_runs_as_without_the_log() {
+    let script = "run \"etcd --name {name} --data-dir {data} --initial-cluster {servers:NAME=http://NAME:2380} \
+                  --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{name}:2380 \
+                  --listen-client-urls http://{address}:2379 --advertise-client-urls http://{name}:2379\" gateway=etcd\n\
+                  cluster servers=3\nworkload lin-kv rate=20 time=2s\nwait 1s\npartition s1 | s2 s3\nwait 500ms\nheal\n";
+    let log = checked_log(master_in, &tempfile::tempdir().unwrap(), script, 0);
+    assert!(log.contains("] fdatasync(") && log.contains("->s2:2380]>"));
+}
+
+#[needs(ptrace, cc, strace)]
+#[test]
+fn names_and_results_are_those_of_strace() {
+    let summary = |line: &str| {
+        let name = line.split_once('(')?.0.rsplit(' ').next()?;
+        let mut words = line.rsplit_once(" = ")?.1.split([' ', '<']);
+        let result = words.find(|word| *word != "-1")?;
+        let is_of_host = result.starts_with("0x") || ["set_tid_address", "rseq", "umask"].contains(&name);
+        Some(format!("{name} {}", if is_of_host { "" } else { result }))
+    };
+    let directory = program();
+    let mut strace = Command::new("strace");
+    let native = strace.args(["./program", "files", "."]).current_dir(&directory).output().unwrap().stderr;
+    let native: Vec<_> = str::from_utf8(&native).unwrap().lines().filter_map(summary).collect();
+    let log = show(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program files .\"\n"), "script.txt").stdout;
+    let of_command = str::from_utf8(&log).unwrap().lines().filter(|line| !line.contains("[10100]"));
+    assert!(native.len() > 30);
+    assert_eq!(of_command.filter_map(summary).collect::<Vec<_>>(), native);
+}
+
+#[needs(ptrace, cc)]
+#[test]
+fn filters_select_lines_and_logs_can_be_added() {
+    let (directory, mut text) = (program(), String::new());
+    for options in [
+        "--node s1 --type recvfrom,write --logs --to 1s",
+        "--type accept,connect --from 1s",
+        "--type accept,connect --around exec",
+    ] {
+        let output = show(directory.path(), REQUEST, &format!("script.txt {options}"));
+        text += &format!("$ {options}\n{}", String::from_utf8(output.stdout).unwrap());
+    }
+    assert_output!(text);
+}
+
+#[needs(ptrace)]
+#[test]
+fn what_cannot_work_is_refused_with_a_command_that_does() {
+    let (directory, mut text) = (tempfile::tempdir().unwrap(), String::new());
+    fs::write(directory.path().join("trace.jsonl"), "").unwrap();
+    let lockstep = format!(
+        "run \"sh -c '. {}/tests/nodes/speak.sh; begin; take; true'\"\ncluster servers=1\n",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    for (script, options) in [
+        (IDLE_SERVER, "."),
+        (IDLE_SERVER, "script.txt --seed 1,2"),
+        (IDLE_SERVER, "script.txt --why exec"),
+        (IDLE_SERVER, "script.txt --svg run.svg"),
+        (IDLE_SERVER, "script.txt --type fsnyc"),
+        (IDLE_SERVER, "script.txt --type pread"),
+        (IDLE_SERVER, "script.txt --node s2"),
+        ("cluster servers=1\n", "script.txt"),
+        (&lockstep, "script.txt"),
+    ] {
+        let Output { status, stdout, stderr } = show(directory.path(), script, options);
+        let errors = String::from_utf8(stderr).unwrap();
+        assert_eq!((status.code(), stdout.len()), (Some(2), 0), "{errors}");
+        text += &format!("$ {options}\n{}\n", errors.lines().last().unwrap());
+    }
+    assert_output!(text);
+}
