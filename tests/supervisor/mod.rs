@@ -38,6 +38,8 @@ mod node_commands;
 mod program_ends;
 #[cfg(target_arch = "x86_64")]
 mod run_lines;
+#[cfg(target_arch = "x86_64")]
+mod sanitizers;
 mod setup;
 #[cfg(target_arch = "x86_64")]
 mod socket_sequences;

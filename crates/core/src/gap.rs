@@ -53,6 +53,8 @@ pub struct Gap {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum GapKind {
+    /// A sanitizer or race detector reported a bug, or could not look for leaks.
+    Sanitizer,
     /// A fault, or another command or option, had no effect.
     NoEffect,
     /// A check had nothing to examine, or too little.

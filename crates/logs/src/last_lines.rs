@@ -10,7 +10,8 @@ use crate::traceback::{exception_in, is_exception_class};
 const LAST_OUTPUT_CHARACTERS: usize = 200;
 
 /// Prefixes of log lines that state why a program ended, in several languages.
-const ERROR_PREFIXES: [&str; 5] = ["panic: ", "fatal error: ", "error: ", "Error: ", "Exception in thread "];
+const ERROR_PREFIXES: [&str; 6] =
+    ["AddressSanitizer: ", "panic: ", "fatal error: ", "error: ", "Error: ", "Exception in thread "];
 
 /// Words that mark a log line as the reason for an exit, in upper or lower case.
 const FATAL_WORDS: [&str; 4] = ["fatal", "panic", "critical", "assertion"];

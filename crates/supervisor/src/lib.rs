@@ -37,6 +37,7 @@
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
+//! | `sanitizers.rs` | turns off the leak check of AddressSanitizer |
 //! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
@@ -78,6 +79,7 @@ mod readiness;
 mod registers;
 mod resumption;
 mod run_queue;
+mod sanitizers;
 mod scheduler;
 mod seccomp;
 mod spawn;

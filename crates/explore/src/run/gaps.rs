@@ -65,7 +65,8 @@ impl SearchGap {
     /// Returns what gaps with the same cause have in common. Their messages differ in nodes, keys and counts.
     fn key(&self) -> impl Ord + '_ {
         let Self { gap, command, .. } = self;
-        let needs_words = command.is_none() && (gap.may_follow_from_faults() || gap.kind == GapKind::HostFallback);
+        let needs_words = command.is_none()
+            && (gap.may_follow_from_faults() || matches!(gap.kind, GapKind::HostFallback | GapKind::Sanitizer));
         let words = if needs_words { Some(gap.message.replace(|it: char| it.is_ascii_digit(), "")) } else { None };
         (std::cmp::Reverse(gap.impact), gap.kind, command, words)
     }

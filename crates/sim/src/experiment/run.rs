@@ -318,7 +318,7 @@ impl Runner {
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        let result = self.run(statement);
+        let result = self.run(statement).and_then(|()| self.experiment.report_sanitizer_gaps());
         if !interruption.cancellation().forbid() {
             return result.map(|()| CommandProgress::Finished);
         }
@@ -502,7 +502,9 @@ impl Runner {
             experiment.report_gap(Gap::warning(GapKind::Other, text))?;
         }
         experiment.report_last_gaps()?;
-        experiment.cluster.shut_down()
+        experiment.cluster.shut_down()?;
+        // Programs may have written more while they exited.
+        experiment.report_sanitizer_gaps()
     }
 
     /// Ends all nodes and the trace, without waiting for anything.
@@ -521,11 +523,13 @@ impl Runner {
             let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
             let _ = self.report_gaps(hints);
         }
+        // What the error shows needs no warning.
+        let stopped = result.as_ref().err().map(|error| self.explain(error));
         let _ = self.experiment.report_last_gaps();
         let mut outcome = ScriptOutcome {
             verdict: self.verdict(),
             findings: self.experiment.reports.findings.clone(),
-            stopped: None,
+            stopped,
             stop_log: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
@@ -544,9 +548,9 @@ impl Runner {
                 outcome.unjudged_promise = self.unjudged_promise();
             }
             Err(error) => {
-                outcome.stopped = Some(self.explain(&error));
                 if let RunError::Node(failure) = &error {
-                    outcome.stop_log.clone_from(&failure.stderr);
+                    let log = failure.stderr.iter().map(String::as_str);
+                    outcome.stop_log = self.cluster().conduct.sanitizers.without_legend(log);
                 }
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
@@ -578,7 +582,7 @@ impl Runner {
 
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.
     #[must_use]
-    pub fn explain(&self, error: &RunError) -> String {
+    pub fn explain(&mut self, error: &RunError) -> String {
         let cluster = &self.experiment.cluster;
         let hint = match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
@@ -588,7 +592,8 @@ impl Runner {
             RunError::System(_) => None,
         };
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = self.experiment.settings.services.with_legend(&error.to_string());
+        let error = self.experiment.cluster.conduct.sanitizers.explain(&error.to_string());
+        let error = self.experiment.settings.services.with_legend(&error);
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());

@@ -8,6 +8,7 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use serde_json::value::RawValue;
 use splitbrain_core::base::NodeName;
+use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::trace::{packet_body, packet_in_body};
 use splitbrain_core::wire::control::Init;
@@ -17,6 +18,7 @@ use splitbrain_disk::HostInode;
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
+use crate::network::requests::is_script_command;
 use crate::network::{Network, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
@@ -151,6 +153,10 @@ impl Supervisor {
         network.late_output.entry(number).or_insert_with(|| LateOutput::after(files));
         network.adapters.on_exit(number, code);
         network.finish_request(number, code);
+        if matches!(network.config.access, Some(Access::Commands(_))) && !is_script_command(number) {
+            let [_, stderr] = output_files(number);
+            self.sanitizers.scan_request(&network.config.output_directory.join(stderr));
+        }
     }
 
     /// Logs what background processes have written since their command exited.

@@ -20,6 +20,7 @@ use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::namespaces::path_map::MAX_SYMLINKS;
 use crate::readiness::is_readable;
 use crate::registers::Registers;
+use crate::sanitizers::OWN_ENVIRONMENT;
 use crate::state::Supervisor;
 use crate::syscalls::directories::BYTECODE_CACHE;
 use crate::terminal::CONTROLLING_TERMINAL;
@@ -49,6 +50,11 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         PathTarget::Host(path) if path.given.is_empty() => Ok(PassThrough),
         PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
         PathTarget::Host(path) => {
+            if path.given == OWN_ENVIRONMENT.as_bytes()
+                && let Some(file) = supervisor.environment_without_leak_check(tid, &syscall)
+            {
+                return supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed());
+            }
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
             let buffered = syscall.with_arg(arg.path + 1, (flags - OFlags::DIRECT).bits().into());
             let is_rewritten = path.is_translated || flags.contains(OFlags::DIRECT);

@@ -18,6 +18,7 @@ use splitbrain_core::wire::supervisor::SpinLoop;
 use splitbrain_logs::exception_in_file;
 
 use crate::cluster::protocol_error::Quoted;
+use crate::cluster::simulation::sanitizers::Sanitizers;
 
 /// The most types of messages that are remembered for one sender.
 const MAX_TYPES: usize = 64;
@@ -37,6 +38,7 @@ pub struct Conduct {
     pub(crate) logs: BTreeMap<NodeName, PathBuf>,
     /// What the last crash has taken from each program on a terminal, if anything.
     pub(crate) crash_losses: BTreeMap<NodeName, String>,
+    pub(crate) sanitizers: Sanitizers,
     callers: BTreeMap<NodeName, CallerRequests>,
     /// The first answer that matched no request, while a request stayed unanswered.
     unmatched_answer: Option<UnmatchedAnswer>,

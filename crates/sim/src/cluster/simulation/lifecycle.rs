@@ -154,6 +154,11 @@ impl SimulatedCluster {
             self.ports.join(name);
         }
         self.open_console(name);
+        if program.spec().is_some()
+            && let Some(log) = self.process(name).map(|process| process.log().to_owned())
+        {
+            self.conduct.sanitizers.watch(name, log);
+        }
         if name.is_server() && program.piped().is_some() {
             self.conduct.watch(name);
         }

@@ -16,6 +16,7 @@
 //!   itself.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
+//!   `sanitizers.rs` collects the reports of sanitizers.
 //! - `conduct.rs` watches user programs for common errors.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
@@ -55,6 +56,7 @@ mod pauses;
 mod program_disks;
 mod program_ends;
 mod recovery;
+mod sanitizers;
 mod stall_log;
 mod state;
 mod steps;

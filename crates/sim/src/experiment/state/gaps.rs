@@ -92,6 +92,15 @@ impl Experiment {
         Ok(())
     }
 
+    /// Warns of the reports of sanitizers that no failure has shown.
+    pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
+        let mut gaps = self.cluster.conduct.sanitizers.take_gaps();
+        for gap in &mut gaps {
+            gap.message = self.settings.services.with_legend(&gap.message);
+        }
+        self.report_gaps(gaps)
+    }
+
     /// Reports the pending gaps that a check has followed, at the end of a command.
     pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
         // Printed output counts as a check, because golden files are compared with it.
@@ -103,6 +112,7 @@ impl Experiment {
 
     /// Reports all remaining gaps, at the end of the run.
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
+        self.report_sanitizer_gaps()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;
         let impact = if self.cluster.assertions.can_fail() { Impact::Undecided } else { Impact::Warning };

@@ -150,6 +150,7 @@ impl NodeCommands {
             let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
             let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
             let output = &(result.output.clone() + &result.errors);
+            cluster.conduct.sanitizers.scan_command(node, output);
             cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
             let CommandResult { output, errors, is_truncated, .. } = result;
             self.ended.insert(ticket, (node, EndedCommand { end, output, errors, is_truncated, is_excused }));

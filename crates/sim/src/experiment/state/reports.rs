@@ -303,6 +303,7 @@ impl Experiment {
         if self.expects_failure() {
             return self.fail_as_expected(&frozen);
         }
+        let text = self.cluster.conduct.sanitizers.explain(&text);
         let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
         let text = &self.settings.services.with_legend(&(text + &hints));
         let line = self.current_line();

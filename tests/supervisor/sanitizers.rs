@@ -1,0 +1,129 @@
+//! Programs that are built with a sanitizer or with Go's race detector.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+const OVERFLOW: &str = "a report of UndefinedBehaviorSanitizer: sanitized.c:11:";
+/// A Maelstrom program that runs its argument before `init`.
+const NODE: &str = r#"$1 || exit
+read line
+echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'
+cat > /dev/null
+"#;
+
+/// A directory with the executable `p`.
+struct Program(TempDir);
+
+impl Program {
+    fn build(command: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        for (name, text) in [
+            ("sanitized.c", include_str!("sanitizers/sanitized.c")),
+            ("racy.go", include_str!("sanitizers/racy.go")),
+            ("options.c", "const char *__asan_default_options(void) { return \"detect_leaks=1\"; }"),
+            ("node.sh", NODE),
+        ] {
+            fs::write(directory.path().join(name), text).unwrap();
+        }
+        assert!(Command::new("sh").args(["-c", command]).current_dir(&directory).status().unwrap().success());
+        Self(directory)
+    }
+
+    fn sanitized(flags: &str) -> Self {
+        Self::build(&format!("gcc -g -w -pthread -o p sanitized.c -fsanitize={flags}"))
+    }
+
+    #[track_caller]
+    fn check(&self, arguments: &str, script: &str, code: i32, parts: &[&str]) -> String {
+        fs::write(self.0.path().join("s.txt"), script).unwrap();
+        let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
+        let output = golden(&Run::start_in(self.0.path(), &arguments, "").end());
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "{script}\n{output}");
+        for part in parts {
+            assert!(output.contains(part), "`{part}` is missing:\n{script}\n{output}");
+        }
+        output
+    }
+}
+
+#[needs(gcc, ptrace)]
+#[test]
+fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
+    for flags in ["address,undefined", "address -static-libasan"] {
+        let program = Program::sanitized(flags);
+        let clean = "exec s1 \"./p none\"\nexec s1 \"env ASAN_OPTIONS=detect_leaks=1:detect_leaks=0 ./p none\"\n\
+                     ! exec s1 \"grep -q detect_leaks /proc/self/environ\"";
+        program.check("--deny-warnings", &format!("{IDLE}{clean}"), 0, &[]);
+        let script = format!("{IDLE}exec s1 \"env ASAN_OPTIONS=exitcode=42:symbolize=0 ./p freed\"");
+        program.check("", &script, 1, &["code 42; last output: AddressSanitizer: heap-use-after-free"]);
+    }
+}
+
+#[needs(gcc, ptrace)]
+#[test]
+fn a_request_for_leak_detection_is_explained() {
+    for (flags, variable) in [("address", "ASAN_OPTIONS=detect_leaks=1"), ("address options.c", ""), ("leak", "")] {
+        let program = Program::sanitized(flags);
+        let script = |remedy| format!("{IDLE}exec s1 \"env {variable} {remedy} ./p none\"");
+        program.check("", &script(""), 1, &["asks for leak detection"]);
+        program.check("--deny-warnings", &script("LSAN_OPTIONS=detect_leaks=0"), 0, &[]);
+    }
+}
+
+#[needs(gcc, ptrace)]
+#[test]
+fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
+    let program = Program::sanitized("address");
+    for (script, code) in [
+        ("run \"./p freed stay\" network=ip\ncluster servers=2\nwait 1s", 1),
+        ("run \"sh node.sh './p freed'\"\nnodes 1", 3),
+    ] {
+        let output = program.check("", script, code, &["sanitized.c:10 in apply_entry", "sanitized.c:18"]);
+        assert_eq!(output.matches("WRITE of size 4").count(), 1, "{output}");
+        assert!(!output.contains("redzone") && !output.contains("warning"), "{output}");
+    }
+}
+
+#[needs(gcc, ptrace)]
+#[test]
+fn a_report_from_any_process_is_a_warning() {
+    let program = Program::sanitized("undefined");
+    let with_clients = |options| format!("run \"sleep 1000\" network=ip {options}\ncluster servers=1 clients=1\n");
+    for script in [
+        "run \"sh -c './p overflow; seq 300000; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\nkill s1".to_owned(),
+        "run \"./p overflow stay\" network=ip\ncluster servers=1\nwait 1s\nkill s1\nrestart s1".to_owned(),
+        format!("{IDLE}expect exec s1 \"sh -c './p overflow; echo a'\" contains a"),
+        format!("{IDLE}exec s1 \"sh -c './p overflow stay &'\"\nwait 1s"),
+        with_clients("read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"") + "put c1 a 1",
+        with_clients("adapter=\"./p overflow stay\"") + "! put c1 a 1",
+        "run \"sh node.sh './p overflow'\"\nnodes 1".to_owned(),
+    ] {
+        let output = program.check("", &script, 0, &["warning: "]);
+        assert_eq!(output.matches(OVERFLOW).count(), 1, "{script}\n{output}");
+    }
+    program.check("--time wall", "run \"sh node.sh './p overflow'\"\nnodes 1", 0, &[OVERFLOW]);
+}
+
+#[needs(gcc, ptrace, fixed_addresses)]
+#[test]
+fn a_race_in_a_server_that_keeps_running_is_shown() {
+    let program = Program::sanitized("thread");
+    let script = "run \"./p race stay\" network=ip\ncluster servers=1\nwait 1s\n";
+    program.check("--deny-warnings", script, 1, &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]);
+    program.check("", &format!("{script}exec s1 \"false\""), 1, &["Previous write of size 4"]);
+}
+
+#[needs(gcc, go, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_race_in_go_is_a_warning() {
+    let script = "run \"./p\" network=ip\ncluster servers=1\nwait 1s\n";
+    let parts = ["Go race detector: data race", "racy.go:8 in main.nextTerm"];
+    Program::build("go build -race -o p racy.go").check("", script, 0, &parts);
+}
