@@ -28,7 +28,9 @@ fn on_a_terminal(columns: usize, folder: &Path, line: &str) -> Seen {
 fn shown(columns: usize, folder: &Path, line: &str) -> String {
     let mut seen = on_a_terminal(columns, folder, &format!("{line}; echo THE-END"));
     seen.wait_for("THE-END");
-    seen.text.split("THE-END").next().unwrap_or_default().replace("\r\n", "\n")
+    // On a busy machine, any run may show progress.
+    let parts = seen.text.split("THE-END").next().unwrap_or_default().split(ERASE);
+    parts.filter(|part| !part.starts_with("running ")).collect::<String>().replace("\r\n", "\n")
 }
 
 fn folder_with(files: &[(&str, &str)]) -> TempDir {

@@ -37,6 +37,8 @@ mod names;
 mod node_commands;
 mod program_ends;
 #[cfg(target_arch = "x86_64")]
+mod progress;
+#[cfg(target_arch = "x86_64")]
 mod run_lines;
 #[cfg(target_arch = "x86_64")]
 mod sanitizers;

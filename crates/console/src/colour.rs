@@ -12,8 +12,8 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use splitbrain_core::base::wrap::wrapped_line;
 use splitbrain_core::trace::Sink;
+use splitbrain_host::progress_line::InPlaceOfProgress;
 
-use crate::progress::InPlaceOfProgress;
 use crate::prose::fitted;
 use crate::width::terminal_width;
 
@@ -114,7 +114,22 @@ pub fn answer_line(line: &str) -> String {
 #[must_use]
 pub fn standard_error() -> Box<dyn Write> {
     let stream = io::stderr();
-    if stream.is_terminal() { Box::new(ColouredLines::new(InPlaceOfProgress, message)) } else { Box::new(stream) }
+    if stream.is_terminal() {
+        Box::new(ColouredLines::new(InPlaceOfProgress(stream), message))
+    } else {
+        Box::new(stream)
+    }
+}
+
+/// Returns standard output for a run. On a terminal, each whole line replaces the progress.
+#[must_use]
+pub fn run_output() -> Box<dyn Write> {
+    let stream = io::stdout();
+    if stream.is_terminal() {
+        Box::new(ColouredLines::new(InPlaceOfProgress(stream), str::to_owned))
+    } else {
+        Box::new(stream)
+    }
 }
 
 /// Returns a message as standard error shows it.

@@ -62,6 +62,11 @@ pub fn start() -> io::Result<()> {
     Ok(())
 }
 
+/// Returns whether there is a log, and it goes to a terminal.
+pub fn is_on_terminal() -> bool {
+    LOGGER.get().is_some_and(|logger| io::IsTerminal::is_terminal(&logger.file))
+}
+
 /// Lets a helper [`inherit`] the log, if there is one.
 pub fn pass_to(helper: &mut Command) {
     if let Some(Logger { file, filter, .. }) = LOGGER.get() {

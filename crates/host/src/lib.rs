@@ -11,6 +11,7 @@ pub mod fixed_modes;
 pub mod open_files;
 pub mod original_file;
 pub mod platform;
+pub mod progress_line;
 pub mod signals;
 pub mod temporary;
 pub mod whole_file;

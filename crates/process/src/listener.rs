@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 use splitbrain_core::base::NodeName;
+use splitbrain_host::progress_line::print_over_progress;
 use splitbrain_sim::cluster::{ProtocolError, Runtime, Transport};
 
 use crate::activity::{computes_below, threads_below};
@@ -103,7 +104,8 @@ impl ListenerMonitor {
     fn warn(&self, transport: Transport) {
         static WARNED: Once = Once::new();
         WARNED.call_once(|| {
-            eprintln!("warning: {} has not responded to `init` yet, and {}", self.name, transport.advice());
+            let (name, advice) = (self.name, transport.advice());
+            print_over_progress(&format!("warning: {name} has not responded to `init` yet, and {advice}\n"));
         });
     }
 }

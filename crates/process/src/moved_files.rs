@@ -17,6 +17,7 @@ use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_host::fixed_modes;
 use splitbrain_host::original_file::{Fingerprint, removed_data_directory};
 use splitbrain_host::platform::platform;
+use splitbrain_host::progress_line::print_over_progress;
 
 use crate::user_files::{UserFiles, files_below};
 
@@ -108,7 +109,7 @@ impl NodeDirectories {
         let warning =
             format!("{node} moved {count} of yours into a temporary directory, for example {example:?}; {outcome}");
         // This is no warning of the script, because it depends on the files of this host.
-        eprintln!("warning: {warning}");
+        print_over_progress(&format!("warning: {warning}\n"));
         // An error is ignored: the warning is on standard error too.
         let file = fixed_modes::append(&self.nodes.join(SAVED_FILES));
         let _ = file.and_then(|mut file| writeln!(file, "{warning}"));

@@ -48,6 +48,7 @@ pub struct Watchdog {
     watched: Arc<WatchState>,
     /// How long a step may take.
     pub limit: Duration,
+    waits: Waits,
     _thread: TimerThread,
 }
 
@@ -58,28 +59,30 @@ impl Watchdog {
     /// No thread can be started.
     pub fn start(limit: Duration, waits: Waits) -> Result<Self, SystemError> {
         let watched = Arc::new(WatchState::default());
-        let shared = Arc::clone(&watched);
+        let (shared, notices) = (Arc::clone(&watched), waits.clone());
         let tick = LONGEST_TICK.min(limit / TICKS);
         let thread = TimerThread::start(move |sleep| {
             let mut seen = SeenStep::default();
             while sleep(tick) {
                 if shared.tick(&mut seen, tick) {
-                    shared.handle_long_step(&mut seen, tick, limit, &waits);
+                    shared.handle_long_step(&mut seen, tick, limit, &notices);
                 }
             }
         });
         let thread = thread.map_err(SystemError::while_trying(|| "start the node watchdog".to_owned()))?;
-        Ok(Self { watched, limit, _thread: thread })
+        Ok(Self { watched, limit, waits, _thread: thread })
     }
 
     /// Notes that a node begins a step.
     pub fn begin(&self, name: NodeName, process: NodeProcess) {
+        self.waits.note_computing(Some(name));
         set(&self.watched.node, Some((name, process)));
         self.watched.phase.fetch_add(1, Ordering::Release);
     }
 
     /// Notes that the step is over, because the node has finished it or has died. Nothing happens between two steps.
     pub fn end(&self) {
+        self.waits.note_computing(None);
         // Only this thread changes the phase, so nothing can happen between the two lines.
         if self.watched.phase.load(Ordering::Relaxed) % 2 == 1 {
             self.watched.phase.fetch_add(1, Ordering::Release);

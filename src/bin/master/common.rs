@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::CommandFactory as _;
 use splitbrain_console::colour::standard_error;
-use splitbrain_console::fitted;
+use splitbrain_console::{enable_run_progress, fitted};
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::gap::{Gap, verdict_with};
@@ -149,10 +149,11 @@ pub fn explain(failure: SystemError) -> Verdict {
     Verdict::Environment
 }
 
-/// Listens for signals, and tells the user of long waits.
+/// Listens for signals, and tells the user of long waits and of the progress of one run at a time.
 pub fn listen() -> Result<Interruption, SystemError> {
     let interruption = listen_for_signals()?;
     announce(interruption.waits())?;
+    enable_run_progress(interruption.waits());
     Ok(interruption)
 }
 

@@ -10,12 +10,12 @@ use splitbrain_core::base::{NamedServices, NodeName, Shard, ToolError, Verdict};
 use splitbrain_crashes::{CrashReport, CrashScript, CrashSweep, SweepProgress};
 use splitbrain_explore::save_new;
 use splitbrain_host::workers;
-use splitbrain_process::WallLimit;
+use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_sim::experiment::{check, named_services, parse_checked};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
-    Extent, conclude, is_standard_input, listen, print, processes, read_source, scratch_directory, tell,
+    Extent, announce, conclude, is_standard_input, print, processes, read_source, scratch_directory, tell,
 };
 use crate::findings::check_out;
 use crate::search_progress::{ProgressLine, in_words};
@@ -30,7 +30,8 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     let node = arguments.node.as_ref().map(|text| server(text, &services)).transpose()?;
     let script = CrashScript::new(&script)?;
     let orphans = Orphans::adopt()?;
-    let interruption = listen()?;
+    let interruption = listen_for_signals()?;
+    announce(interruption.waits())?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let (directory, removal) = scratch_directory(&interruption)?;
     let progress = CrashProgress { line: ProgressLine::begin(), first_point: OnceLock::new() };

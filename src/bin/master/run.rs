@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 
-use splitbrain_console::colour::{has_colours, standard_error, transcript_sink};
+use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
@@ -167,7 +167,7 @@ fn standard_output(source: RunSource) -> Result<Sink, SystemError> {
     let own = if source == RunSource::Prompt { redirect_output_to_terminal()? } else { None };
     Ok(match own {
         Some(own) => Sink::new("standard output", BufWriter::new(own)),
-        None => Sink::new("standard output", BufWriter::new(io::stdout()))
+        None => Sink::new("standard output", BufWriter::new(run_output()))
             .on_terminal(io::stdout().is_terminal())
             .with_colours(has_colours(&io::stdout())),
     })

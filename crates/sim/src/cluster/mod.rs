@@ -30,8 +30,8 @@ pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, Host, HostedProcess, InMemory, Interruption,
     LineCapture, NetworkDevice, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput, ReadinessProbe,
-    ReadinessSigns, Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock,
-    WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
+    ReadinessSigns, RunPosition, Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits,
+    WallClock, WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
 };
 pub use node_spec::{NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, ServerProgram, WorkingDirectory};
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};

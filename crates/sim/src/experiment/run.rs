@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
-use splitbrain_core::base::{NodeName, Span, Verdict};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict};
 use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
@@ -201,6 +201,7 @@ fn run_configured(
 }
 
 fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
+    let _run = runner.cluster().interruption.waits().begin_run();
     runner.prepare(&script.statements);
     let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
@@ -234,6 +235,9 @@ impl Runner {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out, snapshots))),
             OutputForm::Transcript => trace.add(Box::new(Transcript::new(out, snapshots))),
         }
+        // An earlier run may have left its position.
+        interruption.waits().note_line(0);
+        interruption.waits().note_time(Time(0));
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
         Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
@@ -242,6 +246,11 @@ impl Runner {
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
     pub fn set_promises(&mut self, promises: BTreeMap<&'static str, bool>) {
         self.experiment.settings.promises = promises;
+    }
+
+    /// Stops publishing the position of the run. The threads of a search would contend for it at every step.
+    pub fn hide_position(&mut self) {
+        self.experiment.cluster.hides_position = true;
     }
 
     /// Adds an observer of the trace.
@@ -315,6 +324,7 @@ impl Runner {
     pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
         let (interruption, begin) = (self.cluster().interruption.clone(), self.cluster().now());
         interruption.waits().reset_notice_delay();
+        let _run = interruption.waits().begin_run();
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }

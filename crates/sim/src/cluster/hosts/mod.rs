@@ -30,7 +30,7 @@ pub use networked::{
     CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
 };
 pub use placeholders::{Servers, fill_in_with_network, is_service_list};
-pub use waits::{OngoingWait, Waits};
+pub use waits::{OngoingWait, RunPosition, Waits};
 pub use wall_clock::WallClock;
 
 use std::any::Any;

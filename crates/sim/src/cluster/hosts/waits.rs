@@ -1,24 +1,58 @@
-//! Tells the user what a run waits for, when that takes seconds of wall time.
+//! Tells the user where a run is and what it waits for, when that takes seconds of wall time.
 //!
 //! 1. Nothing is told, and no text is made, before [`Waits::announce`]. No wait changes the run or enters its trace.
 //! 2. Of waits within each other only the innermost is told, and only once.
 //! 3. Each notice doubles the time before the next one, so that a slow run does not flood the terminal.
+//! 4. Progress is drawn only while an [`OngoingRun`] exists, and is erased before its drop returns.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread::sleep;
 use std::time::Duration;
 
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{NodeName, SystemError, Time};
 
 /// How long the first wait lasts before it is reported.
 const FIRST_NOTICE_DELAY: Duration = Duration::from_secs(3);
+/// How long a run lasts before it shows progress.
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 /// The interval at which waits are looked at.
 const TICK: Duration = Duration::from_millis(250);
 
 /// The waits of a run. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Waits(Arc<OnceLock<Mutex<Notices>>>);
+pub struct Waits(Arc<WaitState>);
+
+#[derive(Debug, Default)]
+struct WaitState {
+    line: AtomicUsize,
+    now_us: AtomicU64,
+    notices: OnceLock<Mutex<Notices>>,
+    progress: OnceLock<Mutex<RunProgress>>,
+}
+
+/// How far a run has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunPosition {
+    /// The line of the current command, or 0 before the first command and after the last.
+    pub line: usize,
+    /// The time of the run.
+    pub now: Time,
+}
+
+/// A script, or a command at the prompt, that runs until this is dropped.
+#[derive(Debug)]
+#[must_use = "progress is shown until this is dropped"]
+pub struct OngoingRun(Waits);
+
+#[derive(Debug)]
+struct RunProgress {
+    draw: fn(&[String]),
+    /// `None` without an [`OngoingRun`].
+    lasted: Option<Duration>,
+    computing: Option<NodeName>,
+}
 
 /// A wait that lasts until this is dropped.
 #[derive(Debug)]
@@ -41,7 +75,7 @@ impl Waits {
     /// # Errors
     /// No thread can be started.
     pub fn announce(&self, print: fn(&str)) -> Result<(), SystemError> {
-        self.0.get_or_init(|| Mutex::new(Notices::new(print)));
+        self.0.notices.get_or_init(|| Mutex::new(Notices::new(print)));
         let shared = Arc::downgrade(&self.0);
         let watch = move || {
             while let Some(waits) = Weak::upgrade(&shared).map(Self) {
@@ -49,6 +83,7 @@ impl Waits {
                 if let Some(mut notices) = waits.notices() {
                     notices.tick();
                 }
+                waits.tick_progress();
             }
         };
         let thread = std::thread::Builder::new().name("waits".to_owned()).spawn(watch);
@@ -74,7 +109,70 @@ impl Waits {
     }
 
     fn notices(&self) -> Option<MutexGuard<'_, Notices>> {
-        self.0.get().map(|notices| notices.lock().unwrap_or_else(PoisonError::into_inner))
+        self.0.notices.get().map(|notices| notices.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// Position and progress.
+impl Waits {
+    /// Returns where the run is. Any thread may ask at any time, but the runs of a search have no common position.
+    #[must_use]
+    pub fn position(&self) -> RunPosition {
+        RunPosition { line: self.0.line.load(Ordering::Relaxed), now: Time(self.0.now_us.load(Ordering::Relaxed)) }
+    }
+
+    /// Lets `draw` show the progress of slow runs, if waits are [announced](Self::announce). It gets the most important
+    /// part first, and no parts to erase the line.
+    pub fn show_progress_with(&self, draw: fn(&[String])) {
+        self.0.progress.get_or_init(|| Mutex::new(RunProgress { draw, lasted: None, computing: None }));
+    }
+
+    /// Notes which node is in a step.
+    pub fn note_computing(&self, node: Option<NodeName>) {
+        if let Some(mut progress) = self.progress() {
+            progress.computing = node;
+        }
+    }
+
+    pub(crate) fn note_line(&self, line: usize) {
+        self.0.line.store(line, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_time(&self, now: Time) {
+        self.0.now_us.store(now.0, Ordering::Relaxed);
+    }
+
+    pub(crate) fn begin_run(&self) -> OngoingRun {
+        if let Some(mut progress) = self.progress() {
+            progress.lasted = Some(Duration::ZERO);
+        }
+        OngoingRun(self.clone())
+    }
+
+    fn tick_progress(&self) {
+        let Some(mut progress) = self.progress() else { return };
+        let Some(lasted) = &mut progress.lasted else { return };
+        *lasted += TICK;
+        if *lasted > PROGRESS_DELAY {
+            let RunPosition { line, now } = self.position();
+            let place = if line == 0 { "to the end".to_owned() } else { format!("line {line}") };
+            let mut parts = vec![format!("running {place}"), format!("at {now} s")];
+            parts.extend(progress.computing.map(|node| format!("{node} is computing")));
+            (progress.draw)(&parts);
+        }
+    }
+
+    fn progress(&self) -> Option<MutexGuard<'_, RunProgress>> {
+        self.0.progress.get().map(|progress| progress.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl Drop for OngoingRun {
+    fn drop(&mut self) {
+        if let Some(mut progress) = self.0.progress() {
+            progress.lasted = None;
+            (progress.draw)(&[]);
+        }
     }
 }
 
@@ -122,6 +220,26 @@ mod tests {
     use super::*;
 
     static PRINTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+    #[test]
+    fn progress_is_drawn_only_during_a_slow_run() {
+        static DRAWN: Mutex<Vec<String>> = Mutex::new(Vec::new());
+        let waits = Waits::default();
+        waits.show_progress_with(|parts| DRAWN.lock().unwrap().push(parts.join(", ")));
+        let drawn_within = |ticks| {
+            for _ in 0..ticks {
+                waits.tick_progress();
+            }
+            std::mem::take(&mut *DRAWN.lock().unwrap())
+        };
+        let run = waits.begin_run();
+        waits.note_line(4);
+        waits.note_time(Time(1_500_000));
+        assert_eq!(drawn_within(8), [""; 0]);
+        assert_eq!(drawn_within(1), ["running line 4, at 1.500000 s"]);
+        drop(run);
+        assert_eq!(drawn_within(100), [""]);
+    }
 
     #[test]
     fn the_innermost_wait_is_told_once_and_the_next_one_later() {

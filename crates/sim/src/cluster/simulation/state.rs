@@ -48,6 +48,8 @@ pub struct SimulatedCluster {
     pub(crate) spawner: Box<dyn Spawner>,
     pub(crate) trace: Trace,
     pub(crate) interruption: Interruption,
+    /// Whether the line and the time are kept from the waits of `interruption`.
+    pub(crate) hides_position: bool,
     /// The time of the last event. In real time, [`SimulatedCluster::present`] may be later.
     pub(super) now: Time,
     /// `None` in virtual time. Set when a program starts that cannot run in virtual time.

@@ -99,6 +99,9 @@ impl SimulatedCluster {
             self.measure_links();
             self.steps.in_this_instant = 0;
             self.now = to;
+            if !self.hides_position {
+                self.interruption.waits().note_time(to);
+            }
         }
         Ok(())
     }

@@ -171,6 +171,9 @@ impl Experiment {
 
     /// Makes another command the current one. Returns the one before.
     pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
+        if !self.cluster.hides_position {
+            self.cluster.interruption.waits().note_line(command.as_ref().map_or(0, |(line, _)| *line));
+        }
         std::mem::replace(&mut self.reports.current, command)
     }
 
@@ -181,10 +184,12 @@ impl Experiment {
         command: Option<CommandName>,
         act: impl FnOnce(&mut Self) -> Result<T, RunError>,
     ) -> Result<T, RunError> {
-        let interrupted = (self.set_current(command), self.reports.expected_failure.take(), self.reports.has_failed);
+        let interrupted = self.set_current(command);
+        let failures = (self.reports.expected_failure.take(), self.reports.has_failed);
         // After an error the other command stays the current one, so that the message names it.
         let result = act(self)?;
-        (self.reports.current, self.reports.expected_failure, self.reports.has_failed) = interrupted;
+        self.set_current(interrupted);
+        (self.reports.expected_failure, self.reports.has_failed) = failures;
         Ok(result)
     }
 
