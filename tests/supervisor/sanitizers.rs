@@ -9,6 +9,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 
 const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+const WRITE: &str = r#"call s1 {"type":"write","key":1,"value":1}"#;
 const OVERFLOW: &str = "a report of UndefinedBehaviorSanitizer: sanitized.c:11:";
 /// A Maelstrom program that runs its argument before `init`.
 const NODE: &str = r#"$1 || exit
@@ -100,8 +101,8 @@ fn a_report_from_any_process_is_a_warning() {
         "run \"./p overflow stay\" network=ip\ncluster servers=1\nwait 1s\nkill s1\nrestart s1".to_owned(),
         format!("{IDLE}expect exec s1 \"sh -c './p overflow; echo a'\" contains a"),
         format!("{IDLE}exec s1 \"sh -c './p overflow stay &'\"\nwait 1s"),
-        with_clients("read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"") + "put c1 a 1",
-        with_clients("adapter=\"./p overflow stay\"") + "! put c1 a 1",
+        with_clients("read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"") + WRITE,
+        with_clients("adapter=\"./p overflow stay\"") + WRITE,
         "run \"sh node.sh './p overflow'\"\nnodes 1".to_owned(),
     ] {
         let output = program.check("", &script, 0, &["warning: "]);

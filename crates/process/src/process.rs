@@ -310,6 +310,10 @@ impl Spawner for Processes {
         NodeFiles::Folder(self.directory_of(name).join("data"))
     }
 
+    fn log_of(&self, name: NodeName) -> Option<PathBuf> {
+        Some(self.directory_of(name).join("log"))
+    }
+
     fn files_of_socket_program(&self, name: NodeName) -> Option<NodeFiles> {
         Some(NodeFiles::Folder(self.data_of(name)))
     }

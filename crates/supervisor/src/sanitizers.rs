@@ -17,7 +17,6 @@ use crate::ids::Tid;
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::maps::mapping_at;
 use crate::registers::Registers;
-use crate::state::Supervisor;
 
 pub const OWN_ENVIRONMENT: &str = "/proc/self/environ";
 
@@ -28,12 +27,12 @@ const NO_LEAK_CHECK: &str = "a program asks for leak detection, which does not w
 
 /// The warnings about sanitizers on a node.
 #[derive(Default)]
-pub struct SanitizerWarnings {
+pub struct NodeSanitizers {
     known: BTreeSet<String>,
     pub unreported: Vec<Gap>,
 }
 
-impl SanitizerWarnings {
+impl NodeSanitizers {
     /// Searches the stderr of a `read=` or `write=` command.
     pub fn scan_request(&mut self, stderr: &Path) {
         scan_for_sanitizer_reports(stderr, 0, &mut |report| {
@@ -49,9 +48,7 @@ impl SanitizerWarnings {
             self.unreported.push(Gap::warning(GapKind::Sanitizer, message));
         }
     }
-}
 
-impl Supervisor {
     /// Returns a substitute for [`OWN_ENVIRONMENT`] if `open` comes from a runtime that would check for leaks by
     /// default. The user's own choice stays in force.
     pub fn environment_without_leak_check(&mut self, tid: Tid, open: &Registers) -> Option<VirtualFile> {
@@ -68,7 +65,7 @@ impl Supervisor {
         let of_asan = if is_leak_only { Some(true) } else { wants_leak_check(asan) };
         if let Some(is_wanted) = wants_leak_check(lsan).or(of_asan).or_else(built_in) {
             if is_wanted {
-                self.sanitizers.add(NO_LEAK_CHECK.to_owned());
+                self.add(NO_LEAK_CHECK.to_owned());
             }
             return None;
         }

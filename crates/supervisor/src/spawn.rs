@@ -44,7 +44,7 @@ use crate::poller::Poller;
 use crate::process::{Process, is_go};
 use crate::random::Random;
 use crate::run_queue::RunQueue;
-use crate::sanitizers::SanitizerWarnings;
+use crate::sanitizers::NodeSanitizers;
 use crate::seccomp::install_filter;
 use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, Supervisor};
@@ -92,7 +92,7 @@ impl Supervisor {
             inodes: Inodes::new(name, incarnation),
             substitutes: Substitutes::default(),
             assertions: AssertionFiles::new(name),
-            sanitizers: SanitizerWarnings::default(),
+            sanitizers: NodeSanitizers::default(),
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,

@@ -26,7 +26,7 @@ use crate::process::VDSO_DATA_OFFSET;
 use crate::random::Random;
 use crate::registers::{RED_ZONE, Registers};
 use crate::run_queue::RunQueue;
-use crate::sanitizers::SanitizerWarnings;
+use crate::sanitizers::NodeSanitizers;
 use crate::spin::state::NodeSpin;
 use crate::stalls::node::Stalls;
 use crate::streams::Streams;
@@ -58,7 +58,7 @@ pub struct Supervisor {
     pub inodes: Inodes,
     pub substitutes: Substitutes,
     pub assertions: AssertionFiles,
-    pub sanitizers: SanitizerWarnings,
+    pub sanitizers: NodeSanitizers,
     pub ipc_ids: IpcIds,
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,

@@ -51,7 +51,7 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
         PathTarget::Host(path) => {
             if path.given == OWN_ENVIRONMENT.as_bytes()
-                && let Some(file) = supervisor.environment_without_leak_check(tid, &syscall)
+                && let Some(file) = supervisor.sanitizers.environment_without_leak_check(tid, &syscall)
             {
                 return supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed());
             }

@@ -34,7 +34,7 @@ pub use waits::{OngoingWait, RunPosition, Waits};
 pub use wall_clock::WallClock;
 
 use std::any::Any;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::placeholders::fill_in;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, Time};
@@ -217,6 +217,11 @@ pub trait Spawner {
 
     /// Returns the location of a node's files. It is asked for once, and stays the same when the node starts again.
     fn files(&mut self, name: NodeName) -> NodeFiles;
+
+    /// Returns the log of a node, if it is a process.
+    fn log_of(&self, _name: NodeName) -> Option<PathBuf> {
+        None
+    }
 
     /// Returns the `{data}` directory that a node has if it runs a program with sockets.
     fn files_of_socket_program(&self, _name: NodeName) -> Option<NodeFiles> {

@@ -155,7 +155,7 @@ impl SimulatedCluster {
         }
         self.open_console(name);
         if program.spec().is_some()
-            && let Some(log) = self.process(name).map(|process| process.log().to_owned())
+            && let Some(log) = self.spawner.log_of(name)
         {
             self.conduct.sanitizers.watch(name, log);
         }
