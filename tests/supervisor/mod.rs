@@ -17,6 +17,8 @@ mod compiled_programs;
 #[cfg(target_arch = "x86_64")]
 mod consoles;
 #[cfg(target_arch = "x86_64")]
+mod debug_line;
+#[cfg(target_arch = "x86_64")]
 mod disk_examples;
 #[cfg(target_arch = "x86_64")]
 mod disk_model;

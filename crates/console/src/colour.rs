@@ -29,7 +29,7 @@ const BOLD: Style = Style::new().bold();
 const FAINT: Style = Style::new().dimmed();
 
 /// The words before the colon at the beginning of a message, with their styles.
-const KINDS: [(&str, Style); 11] = [
+const KINDS: [(&str, Style); 12] = [
     ("error", BAD),
     ("failed", BAD),
     ("warning", ODD),
@@ -37,6 +37,7 @@ const KINDS: [(&str, Style); 11] = [
     ("stopped", ODD),
     ("note", HELP),
     ("repeat", FAINT),
+    ("debug", FAINT),
     ("show", FAINT),
     ("record", FAINT),
     ("accepted", GOOD),

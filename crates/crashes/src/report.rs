@@ -298,7 +298,17 @@ impl Display for PointGroup {
         writeln!(formatter, "  the crash at call {} {}", first.number, first.outcome())?;
         writeln!(formatter, "  {}", first.text.replace('\n', "\n  "))?;
         let Some(path) = saved else { return Ok(()) };
-        writeln!(formatter, "  saved: {}\n  repeat: {}", shell_word(path), ShellCommand::new("master -v").script(path))
+        writeln!(
+            formatter,
+            "  saved: {}\n  repeat: {}",
+            shell_word(path),
+            ShellCommand::new("master -v").script(path)
+        )?;
+        // Only programs under the supervisor have crash points.
+        if !key.is_undecided {
+            writeln!(formatter, "  debug: {}", ShellCommand::new("master debug").path(path))?;
+        }
+        Ok(())
     }
 }
 

@@ -80,6 +80,7 @@ impl CaseRunner<'_> {
             notice: None,
             accept: None,
             repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
+            debug: None,
             skipped: None,
             proposed: None,
         };
@@ -142,7 +143,7 @@ impl CaseRunner<'_> {
                 outcome.status = CaseStatus::NotDeterministic;
                 // The standard error of a failed run explains more than that of one that passed.
                 let is_about_repeated = first.end.success();
-                outcome.stderr = stderr_of_script(if is_about_repeated { &run } else { &first });
+                note_stderr(outcome, if is_about_repeated { &run } else { &first });
                 outcome.repeat = self.repeating_command(&outcome.case);
                 return Ok(CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated });
             }
@@ -179,7 +180,7 @@ impl CaseRunner<'_> {
         if outcome.status == CaseStatus::Passed {
             self.compare_files(outcome, &files)?;
         } else {
-            outcome.stderr = stderr_of_script(&first);
+            note_stderr(outcome, &first);
             outcome.findings.extend(problem_of_end(&outcome.case.script, first.end));
             self.add_differences(outcome, &files)?;
         }
@@ -211,7 +212,7 @@ impl CaseRunner<'_> {
                 outcome.add_notice(&format!("passes with its own seed, but not with seed {seed}"));
                 let repeat = ShellCommand::new("master -v").option("--seed", seed.to_string());
                 outcome.repeat = self.with_case(repeat, &outcome.case).to_string();
-                outcome.stderr = stderr_of_script(&run);
+                note_stderr(outcome, &run);
                 outcome.findings.extend(problem_of_end(&outcome.case.script, run.end));
                 (outcome.status, outcome.end, outcome.run) = (CaseStatus::of_end(run.end), Some(run.end), run.outcome);
                 return Ok(Some(CaseRecords { first: run.record, differing: None, is_about_repeated: false }));
@@ -474,11 +475,15 @@ fn problem(path: &Path, words: String) -> Finding {
     Finding { path: path.to_owned(), what: FindingKind::Problem(words) }
 }
 
-/// Returns the standard error of a run without the lines about repeating and accepting, which the runner prints itself.
-fn stderr_of_script(run: &RunResult) -> String {
-    const OMITTED_PREFIXES: [&str; 2] = ["repeat: ", "accepted: "];
+/// Keeps the standard error of a run without the lines about what to do next, which the runner prints itself.
+fn note_stderr(outcome: &mut CaseOutcome, run: &RunResult) {
+    const OMITTED_PREFIXES: [&str; 3] = ["repeat: ", "debug: ", "accepted: "];
     let text = run.stderr.text();
-    text.split_inclusive('\n').filter(|line| !OMITTED_PREFIXES.iter().any(|start| line.starts_with(start))).collect()
+    outcome.debug = text.lines().rev().find_map(|line| line.strip_prefix("debug: ")).map(str::to_owned);
+    outcome.stderr = text
+        .split_inclusive('\n')
+        .filter(|line| !OMITTED_PREFIXES.iter().any(|start| line.starts_with(start)))
+        .collect();
 }
 
 /// Returns a finding for an end of the run that its standard error does not explain.

@@ -145,6 +145,8 @@ pub struct CaseOutcome {
     pub accept: Option<String>,
     /// The command that repeats the run.
     pub repeat: String,
+    /// The command that debugs the failure, if that is possible.
+    pub debug: Option<String>,
     /// The reason, if the case was skipped.
     pub skipped: Option<String>,
     /// The output of the run, while it waits for a review.

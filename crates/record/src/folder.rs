@@ -15,7 +15,7 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::SAVED_FILES;
 
 /// The name of the script, as it was read or typed.
-pub(super) const SCRIPT: &str = "script.txt";
+pub const SCRIPT: &str = "script.txt";
 /// The name of the file with the output of commands.
 pub(super) const STDOUT: &str = "stdout.txt";
 /// The name of the transcript.

@@ -21,8 +21,8 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use file::RecordFile;
-use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
-pub use folder::{HISTORY, RecordDestination, TRACE, command_outputs, node_log, node_logs, saved_files};
+use folder::{FILES, STDOUT, TRANSCRIPT};
+pub use folder::{HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, node_log, node_logs, saved_files};
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;

@@ -67,9 +67,11 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
     // `master` runs the correct servers, which pass the script of a planted bug.
     let repeat = format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
     let repeat = if plant.is_none() { repeat.as_str() } else { "" };
+    let debug = format!("debug: {}\n", ShellCommand::new("master debug").path(path));
+    let debug = if found.is_debuggable { debug.as_str() } else { "" };
     // The evidence of an impossible answer names the command that shows what led to it.
     let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
-    format!("{}saved: {}\n{repeat}show: {show}\n\n", body(&text), shell_word(path))
+    format!("{}saved: {}\n{repeat}{debug}show: {show}\n\n", body(&text), shell_word(path))
 }
 
 /// Returns an error if the directory for found scripts is a file.

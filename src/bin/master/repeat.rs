@@ -4,11 +4,13 @@
 
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{ShellCommand, limits};
+use splitbrain_core::base::{ShellCommand, Span, limits};
 use splitbrain_host::platform::platform;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
+use splitbrain_record::SCRIPT;
 use splitbrain_script::Assignment;
+use splitbrain_sim::experiment::Script;
 
 use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 
@@ -79,6 +81,36 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .flag("--connections", *connections)
         .optional("--format", format.as_ref());
     with_script(command, limits, script.as_deref())
+}
+
+/// Returns the command line that debugs this run, at its failure or else `at` a time. A script that was not named as a
+/// file is taken from `record`.
+pub fn debug_line(
+    arguments: &RunArguments,
+    script: &Script,
+    record: Option<&Path>,
+    at: Option<Span>,
+) -> Option<String> {
+    // `master debug` lacks this option, and would make another run.
+    if arguments.protocol.is_some() {
+        return None;
+    }
+    let file = arguments.script.as_deref().filter(|path| *path != Path::new("-") && path.is_file());
+    let path = match file {
+        Some(path) => path.to_owned(),
+        None => record?.join(SCRIPT),
+    };
+    let mut command = ShellCommand::new("master debug")
+        .path(&path)
+        .optional("--at", at.as_ref())
+        .optional("--seed", arguments.seed.as_ref());
+    // A record has an expanded script as plain lines.
+    if file.is_some() || !script.is_expanded {
+        command = command
+            .arguments(Assignment::options(&arguments.parameters.set))
+            .optional("--format", arguments.format.as_ref());
+    }
+    Some(command.arguments(limit_options(&WallLimits { step: arguments.limits.step, run: None })).to_string())
 }
 
 /// Returns the command line that runs the script of a comparison under one protocol.

@@ -8,7 +8,7 @@ use std::path::Path;
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
-use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::base::{Span, SystemError, ToolError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
@@ -16,7 +16,7 @@ use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY};
 use splitbrain_script::Source;
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::cluster::{Interruption, RunError};
 use splitbrain_sim::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
     parse_checked, run_script_in_revision,
@@ -28,7 +28,7 @@ use crate::common::{
     Extent, conclude, explain, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell,
 };
 use crate::memory::MemoryWatch;
-use crate::repeat::{can_be_read_again, record_line, repeat_line};
+use crate::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
 use crate::snapshots::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
@@ -253,7 +253,12 @@ fn recorded(
     };
     let verdict = run(&recording).unwrap_or_else(explain);
     let Recording { snapshots, outcome, interruption, .. } = &recording;
-    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome: outcome.take(), interruption };
+    let outcome = outcome.take();
+    let is_debuggable = outcome.as_ref().is_some_and(|outcome| outcome.is_debuggable);
+    // A limit of real time does not repeat, so a debugger has to stop at the virtual time.
+    let has_timed_out = matches!(interruption.early_end(), Some(RunError::Limit(_)));
+    let at = has_timed_out.then(|| Span(interruption.waits().position().now.0));
+    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));
@@ -269,7 +274,15 @@ fn recorded(
     }
     // A reader that closes standard output early does not need the record.
     let evidence = if recording.out.is_closed() { Verdict::Interrupted } else { verdict };
-    match recording.record.conclude(evidence) {
+    let kept = recording.record.conclude(evidence);
+    let directory = if let Ok(Some(record)) = &kept { Some(record.path.as_path()) } else { arguments.out.as_deref() };
+    if is_debuggable
+        && is_worth_repeating
+        && let Some(line) = script.and_then(|script| debug_line(arguments, script, directory, at))
+    {
+        tell(format_args!("debug: {line}"));
+    }
+    match kept {
         Ok(Some(record)) => {
             if !record.is_whole {
                 tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));

@@ -146,7 +146,9 @@ pub fn kill(process: i32, signal: &str) {
 pub fn golden(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("master prints UTF-8");
     let code = output.status.code().expect("master is not killed by a signal");
-    let mut err = text(&output.stderr);
+    // Whether a run can be debugged depends on the host, and has tests of its own.
+    let mut err: String =
+        text(&output.stderr).split_inclusive('\n').filter(|line| !line.starts_with("debug: master debug ")).collect();
     if let Some(record) = record_of(output) {
         err = err.replace(&format!("{RECORD}{}", record.display()), &format!("{RECORD}[record]"));
     }

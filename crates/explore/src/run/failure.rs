@@ -26,6 +26,8 @@ pub struct RunFailure {
     pub kind: String,
     /// The evidence.
     pub text: String,
+    /// See [`ScriptOutcome::is_debuggable`].
+    pub is_debuggable: bool,
 }
 
 /// Why a run has failed.
@@ -56,7 +58,7 @@ pub enum FailureCause {
 
 impl RunFailure {
     pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
-        Self { cause, kind: kind.to_owned(), text }
+        Self { cause, kind: kind.to_owned(), text, is_debuggable: false }
     }
 
     pub(super) fn invalid_script(text: String) -> Self {
@@ -98,7 +100,7 @@ impl RunFailure {
 #[doc(hidden)]
 impl From<Flaw> for RunFailure {
     fn from(Flaw { kind, text }: Flaw) -> Self {
-        Self { cause: FailureCause::Check, kind, text }
+        Self { cause: FailureCause::Check, kind, text, is_debuggable: false }
     }
 }
 

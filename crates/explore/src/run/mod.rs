@@ -244,7 +244,10 @@ fn failure_of(
 ) -> Option<RunFailure> {
     // If a time limit ended the run early, it has reached no limit of its own.
     let is_excused = outcome.verdict == Verdict::Undecided && (may_flood || interruption.early_end().is_some());
-    if is_excused { None } else { RunFailure::of(outcome, recorder) }
+    if is_excused {
+        return None;
+    }
+    Some(RunFailure { is_debuggable: outcome.is_debuggable, ..RunFailure::of(outcome, recorder)? })
 }
 
 /// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.

@@ -175,8 +175,9 @@ impl Campaign<'_> {
                 (format!("{}-{seed}.txt", search.schedule.name()), None)
             }
         };
-        let kills_program = kills_program(&found.plan);
-        let mut reported = ReportedSchedule { repeated, kills_program, ..ReportedSchedule::new(found.into(), plant) };
+        let (kills_program, is_debuggable) = (kills_program(&found.plan), found.failure.is_debuggable);
+        let mut reported =
+            ReportedSchedule { repeated, kills_program, is_debuggable, ..ReportedSchedule::new(found.into(), plant) };
         if let Err(error) = reported.save(self.out, Path::new(&name)) {
             self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }

@@ -116,6 +116,9 @@ pub struct ReportedSchedule {
     /// Whether the script kills a user's program.
     #[serde(skip)]
     pub kills_program: bool,
+    /// Whether `master debug` can repeat the failure.
+    #[serde(default, rename = "debuggable", skip_serializing_if = "std::ops::Not::not")]
+    pub is_debuggable: bool,
 }
 
 impl ReportedSchedule {
@@ -123,7 +126,17 @@ impl ReportedSchedule {
     #[must_use]
     pub fn new(found: FailingSchedule, plant: Option<&'static str>) -> Self {
         let FailingSchedule { seed, script, flaw: Flaw { kind, text }, .. } = found;
-        Self { seed, kind, text, script, repeated: None, saved: None, plant, kills_program: false }
+        Self {
+            seed,
+            kind,
+            text,
+            script,
+            repeated: None,
+            saved: None,
+            plant,
+            kills_program: false,
+            is_debuggable: false,
+        }
     }
 }
 

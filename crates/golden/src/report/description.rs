@@ -75,6 +75,7 @@ fn without_middle(mut lines: Vec<String>) -> Vec<String> {
 pub(super) fn commands(outcome: &CaseOutcome, shows: &[LabelledCommand]) -> Vec<LabelledCommand> {
     let mut commands = Vec::from_iter(outcome.accept.clone().map(|accept| ("accept", accept)));
     commands.push(("repeat", outcome.repeat.clone()));
+    commands.extend(outcome.debug.clone().map(|debug| ("debug", debug)));
     commands.extend_from_slice(shows);
     if outcome.evidence.divergence.is_some() {
         commands.push(("help", "master help manual virtual-time # see \"What is not deterministic\"".to_owned()));

@@ -52,6 +52,8 @@ enum Object<'a> {
         skipped: Option<&'a str>,
         accept: Option<&'a str>,
         repeat: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        debug: Option<&'a str>,
         show: Option<&'a str>,
         #[serde(skip_serializing_if = "Option::is_none")]
         divergence: Option<Box<DivergenceObject>>,
@@ -137,6 +139,7 @@ impl Reporter for JsonReporter {
             skipped: outcome.skipped.as_deref(),
             accept: accept.as_deref(),
             repeat,
+            debug: outcome.debug.as_deref(),
             show: evidence.show.as_deref(),
             divergence: DivergenceObject::of(evidence).map(Box::new),
         })

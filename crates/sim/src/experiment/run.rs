@@ -142,6 +142,9 @@ pub struct ScriptOutcome {
     pub depends_on_revision: bool,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
+    /// Whether the run has a failure that `master debug` can repeat, with a program under the supervisor.
+    #[serde(skip)]
+    pub is_debuggable: bool,
     /// How many workloads were undecided only because no write was acknowledged.
     #[serde(skip)]
     pub unacknowledged_workloads: u64,
@@ -549,6 +552,7 @@ impl Runner {
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
+            is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,
         };
@@ -568,6 +572,13 @@ impl Runner {
             }
         }
         outcome
+    }
+
+    fn is_debuggable(&self, error: Option<&RunError>) -> bool {
+        let cluster = self.cluster();
+        (self.has_findings() || matches!(error, Some(RunError::Node(_) | RunError::Limit(_))))
+            && !cluster.goes_by_wall_clock()
+            && cluster.node_names().iter().any(|node| cluster.capabilities(*node).supervisor)
     }
 
     fn tested_services(&self) -> BTreeSet<NodeName> {

@@ -1,0 +1,64 @@
+//! The line below a failure that names the command to debug it.
+
+use std::fs;
+
+use test_needs::needs;
+
+use crate::support::binary::{Run, master_in, record_of};
+
+const START: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+
+/// Returns the arguments in the `debug:` lines. The script is in `scripts/a.txt`, and on standard input.
+fn debugged(arguments: &str, script: &str) -> Vec<String> {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir(directory.path().join("scripts")).unwrap();
+    fs::write(directory.path().join("scripts/a.txt"), script).unwrap();
+    let mut master = master_in(directory.path());
+    if arguments.starts_with("test") {
+        master.env("SPLITBRAIN_KEEP_MB", "0");
+    }
+    let output = Run::begin(master.args(arguments.split_whitespace()), script).end();
+    let mut text = String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap();
+    assert_ne!(output.status.code(), Some(2), "{text}");
+    if let Some(record) = record_of(&output) {
+        text = text.replace(record.to_str().unwrap(), "RECORD");
+    }
+    text.lines().filter_map(|line| line.trim().strip_prefix("debug: master debug ")).map(str::to_owned).collect()
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_failure_names_the_script_and_the_options_that_repeat_it() {
+    let script = format!("{START}exec s1 \"false\"\n");
+    for (arguments, expected) in [
+        ("-v --seed 7 --step-limit 99 --wall-limit 99 scripts/a.txt", "scripts/a.txt --seed 7 --step-limit 99"),
+        ("", "RECORD/script.txt"),
+        ("--out kept", "kept/script.txt"),
+        ("test", "scripts/a.txt"),
+        ("maelstrom test -w echo --bin false", "RECORD/script.txt"),
+    ] {
+        assert_eq!(debugged(arguments, &script), [expected], "{arguments}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn there_is_no_line_without_a_failure_or_without_a_supervisor() {
+    for (arguments, script) in [
+        ("-v", START),
+        ("--deny-warnings", &format!("{START}resume s1")),
+        ("", "cluster servers=1 clients=1\nexpect get c1 a == 1"),
+        ("--time wall", "run \"false\"\nnodes 1"),
+    ] {
+        assert_eq!(debugged(arguments, script), [""; 0], "{script}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn after_the_wall_limit_the_line_has_the_time_that_was_reached() {
+    let script = format!("{START}wait 1500ms\nexec s1 \"awk 'BEGIN {{ for (;;) i++ }}'\"\n");
+    let lines = debugged("--wall-limit 4 scripts/a.txt", &script);
+    assert!(lines[0].starts_with("scripts/a.txt --at 15"), "{lines:?}");
+}
