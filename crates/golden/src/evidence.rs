@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{ShellCommand, counted};
 use splitbrain_core::wording::log_in_words;
+use splitbrain_logs::is_shadow_legend;
 use splitbrain_process::last_lines;
 use splitbrain_record::{KeptRecords, node_logs, show_command};
 
@@ -94,7 +95,9 @@ pub(super) fn ends_of_logs(record: &Path, stderr: &str) -> String {
         (server, lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
     });
     let is_new = |lines: &[String]| !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
-    let logs: Vec<_> = logs.filter(|(_, lines)| is_new(lines)).collect();
+    // `stderr` has the useful part of a sanitizer's report.
+    let is_legend = |lines: &[String]| matches!(lines, [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
+    let logs: Vec<_> = logs.filter(|(_, lines)| is_new(lines) && !is_legend(lines)).collect();
     let shown = logs.iter().take(SERVERS_SHOWN);
     let mut text: String = shown.map(|(server, lines)| format!("{server}:{}\n", log_in_words(lines))).collect();
     if let more @ 1.. = logs.len().saturating_sub(SERVERS_SHOWN) {
