@@ -17,6 +17,8 @@ mod compiled_programs;
 #[cfg(target_arch = "x86_64")]
 mod consoles;
 #[cfg(target_arch = "x86_64")]
+mod debug_line;
+#[cfg(target_arch = "x86_64")]
 mod debugger;
 #[cfg(target_arch = "x86_64")]
 mod disk_examples;
@@ -39,7 +41,11 @@ mod names;
 mod node_commands;
 mod program_ends;
 #[cfg(target_arch = "x86_64")]
+mod progress;
+#[cfg(target_arch = "x86_64")]
 mod run_lines;
+#[cfg(target_arch = "x86_64")]
+mod sanitizers;
 mod setup;
 #[cfg(target_arch = "x86_64")]
 mod socket_sequences;

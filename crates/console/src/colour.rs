@@ -12,8 +12,8 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use splitbrain_core::base::wrap::wrapped_line;
 use splitbrain_core::trace::Sink;
+use splitbrain_host::progress_line::InPlaceOfProgress;
 
-use crate::progress::InPlaceOfProgress;
 use crate::prose::fitted;
 use crate::width::terminal_width;
 
@@ -29,7 +29,7 @@ const BOLD: Style = Style::new().bold();
 const FAINT: Style = Style::new().dimmed();
 
 /// The words before the colon at the beginning of a message, with their styles.
-const KINDS: [(&str, Style); 11] = [
+const KINDS: [(&str, Style); 12] = [
     ("error", BAD),
     ("failed", BAD),
     ("warning", ODD),
@@ -37,6 +37,7 @@ const KINDS: [(&str, Style); 11] = [
     ("stopped", ODD),
     ("note", HELP),
     ("repeat", FAINT),
+    ("debug", FAINT),
     ("show", FAINT),
     ("record", FAINT),
     ("accepted", GOOD),
@@ -114,7 +115,22 @@ pub fn answer_line(line: &str) -> String {
 #[must_use]
 pub fn standard_error() -> Box<dyn Write> {
     let stream = io::stderr();
-    if stream.is_terminal() { Box::new(ColouredLines::new(InPlaceOfProgress, message)) } else { Box::new(stream) }
+    if stream.is_terminal() {
+        Box::new(ColouredLines::new(InPlaceOfProgress(stream), message))
+    } else {
+        Box::new(stream)
+    }
+}
+
+/// Returns standard output for a run. On a terminal, each whole line replaces the progress.
+#[must_use]
+pub fn run_output() -> Box<dyn Write> {
+    let stream = io::stdout();
+    if stream.is_terminal() {
+        Box::new(ColouredLines::new(InPlaceOfProgress(stream), str::to_owned))
+    } else {
+        Box::new(stream)
+    }
 }
 
 /// Returns a message as standard error shows it.

@@ -10,6 +10,7 @@ use splitbrain_container::debug_link::{
 use splitbrain_core::base::Time;
 use splitbrain_host::features::HostFeature;
 use splitbrain_host::platform::platform;
+use splitbrain_sim::cluster::RunPosition;
 
 use crate::position::ExecutionPosition;
 use crate::run::{BackgroundRun, DebugSetup, RunNews, SupervisorLink};
@@ -131,7 +132,8 @@ impl Debuggee {
 
     /// Says where the run stands.
     pub fn when(&self) -> String {
-        String::new() // WHEN
+        let RunPosition { line, now } = self.run.interruption.waits().position();
+        if line == 0 { format!("{now}s, after the last line") } else { format!("{now}s, in line {line}") }
     }
 }
 

@@ -22,10 +22,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use file::RecordFile;
-use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
+use folder::{FILES, STDOUT, TRANSCRIPT};
 pub use folder::{
-    HISTORY, RecordDestination, TRACE, command_outputs, name_in_record, node_log, node_logs, saved_files, stack_files,
-    stacks_command,
+    HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, saved_files,
+    stack_files, stacks_command,
 };
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};

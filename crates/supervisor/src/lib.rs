@@ -41,6 +41,7 @@
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
 //! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
+//! | `sanitizers.rs` | turns off the leak check of AddressSanitizer |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -84,6 +85,7 @@ mod readiness;
 mod registers;
 mod resumption;
 mod run_queue;
+mod sanitizers;
 mod scheduler;
 mod seccomp;
 mod spawn;

@@ -27,6 +27,7 @@ use crate::process::VDSO_DATA_OFFSET;
 use crate::random::Random;
 use crate::registers::{RED_ZONE, Registers};
 use crate::run_queue::RunQueue;
+use crate::sanitizers::NodeSanitizers;
 use crate::spin::state::NodeSpin;
 use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
@@ -60,6 +61,7 @@ pub struct Supervisor {
     pub inodes: Inodes,
     pub substitutes: Substitutes,
     pub assertions: AssertionFiles,
+    pub sanitizers: NodeSanitizers,
     pub ipc_ids: IpcIds,
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,

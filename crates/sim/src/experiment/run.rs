@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
-use splitbrain_core::base::{NodeName, Span, Verdict};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict};
 use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
@@ -143,6 +143,9 @@ pub struct ScriptOutcome {
     pub depends_on_revision: bool,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
+    /// Whether the run has a failure that `master debug` can repeat, with a program under the supervisor.
+    #[serde(skip)]
+    pub is_debuggable: bool,
     /// How many workloads were undecided only because no write was acknowledged.
     #[serde(skip)]
     pub unacknowledged_workloads: u64,
@@ -202,6 +205,7 @@ fn run_configured(
 }
 
 fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
+    let _run = runner.cluster().interruption.waits().begin_run();
     runner.prepare(&script.statements);
     let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
@@ -238,6 +242,9 @@ impl Runner {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out, snapshots))),
             OutputForm::Transcript => trace.add(Box::new(Transcript::new(out, snapshots))),
         }
+        // An earlier run may have left its position.
+        interruption.waits().note_line(0);
+        interruption.waits().note_time(Time(0));
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
         Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
@@ -246,6 +253,11 @@ impl Runner {
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
     pub fn set_promises(&mut self, promises: BTreeMap<&'static str, bool>) {
         self.experiment.settings.promises = promises;
+    }
+
+    /// Stops publishing the position of the run. The threads of a search would contend for it at every step.
+    pub fn hide_position(&mut self) {
+        self.experiment.cluster.hides_position = true;
     }
 
     /// Adds an observer of the trace.
@@ -323,10 +335,11 @@ impl Runner {
     pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
         let (interruption, begin) = (self.cluster().interruption.clone(), self.cluster().now());
         interruption.waits().reset_notice_delay();
+        let _run = interruption.waits().begin_run();
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        let result = self.run(statement);
+        let result = self.run(statement).and_then(|()| self.experiment.report_sanitizer_gaps());
         if !interruption.cancellation().forbid() {
             return result.map(|()| CommandProgress::Finished);
         }
@@ -514,7 +527,9 @@ impl Runner {
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);
         }
-        self.shut_down()
+        self.shut_down()?;
+        // Programs may have written more while they exited.
+        self.experiment.report_sanitizer_gaps()
     }
 
     /// Ends all nodes and the trace, without waiting for anything.
@@ -537,11 +552,13 @@ impl Runner {
             let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
             let _ = self.report_gaps(hints);
         }
+        // What the error shows needs no warning.
+        let stopped = result.as_ref().err().map(|error| self.explain(error));
         let _ = self.experiment.report_last_gaps();
         let mut outcome = ScriptOutcome {
             verdict: self.verdict(),
             findings: self.experiment.reports.findings.clone(),
-            stopped: None,
+            stopped,
             stop_log: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
@@ -551,6 +568,7 @@ impl Runner {
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
+            is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,
         };
@@ -560,9 +578,9 @@ impl Runner {
                 outcome.unjudged_promise = self.unjudged_promise();
             }
             Err(error) => {
-                outcome.stopped = Some(self.explain(error));
                 if let RunError::Node(failure) = error {
-                    outcome.stop_log.clone_from(&failure.stderr);
+                    let log = failure.stderr.iter().map(String::as_str);
+                    outcome.stop_log = self.cluster().conduct.sanitizers.without_legend(log);
                 }
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
@@ -570,6 +588,13 @@ impl Runner {
             }
         }
         outcome
+    }
+
+    fn is_debuggable(&self, error: Option<&RunError>) -> bool {
+        let cluster = self.cluster();
+        (self.has_findings() || matches!(error, Some(RunError::Node(_) | RunError::Limit(_))))
+            && !cluster.goes_by_wall_clock()
+            && cluster.node_names().iter().any(|node| cluster.capabilities(*node).supervisor)
     }
 
     fn tested_services(&self) -> BTreeSet<NodeName> {
@@ -599,7 +624,7 @@ impl Runner {
 
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.
     #[must_use]
-    pub fn explain(&self, error: &RunError) -> String {
+    pub fn explain(&mut self, error: &RunError) -> String {
         let cluster = &self.experiment.cluster;
         let hint = match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
@@ -609,7 +634,8 @@ impl Runner {
             RunError::System(_) => None,
         };
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = self.experiment.settings.services.in_message(&error.to_string());
+        let error = self.experiment.cluster.conduct.sanitizers.explain(&error.to_string());
+        let error = self.experiment.settings.services.in_message(&error);
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());
