@@ -77,7 +77,8 @@ impl Watchdog {
     pub fn begin(&self, name: NodeName, process: NodeProcess) {
         self.waits.note_computing(Some(name));
         set(&self.watched.node, Some((name, process)));
-        self.watched.phase.fetch_add(1, Ordering::Release);
+        // The step of a node on localhost begins twice if ports have changed.
+        self.watched.phase.fetch_or(1, Ordering::Release);
     }
 
     /// Notes that the step is over, because the node has finished it or has died. Nothing happens between two steps.
@@ -130,5 +131,20 @@ impl WatchState {
             interruption.prepare_kill();
             process.end();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_that_begins_twice_is_timed() {
+        let watchdog = Watchdog::start(Duration::MAX, Interruption::default()).unwrap();
+        for _ in 0..2 {
+            watchdog.begin("s1".parse().unwrap(), NodeProcess::Node(nix::unistd::Pid::this()));
+        }
+        let mut seen = SeenStep::default();
+        assert_eq!([(); 2].map(|()| watchdog.watched.tick(&mut seen, LONGEST_TICK)), [false, true]);
     }
 }
