@@ -15,7 +15,7 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::trace::{Observer, TraceHash};
 use splitbrain_host::platform::platform;
 use splitbrain_process::{DebugHook, Processes};
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::cluster::{Interruption, Waits};
 use splitbrain_sim::experiment::{RunOptions, Script, ScriptOutcome, run_script};
 
 /// How often a wait checks for signals and for Ctrl-C in gdb.
@@ -36,6 +36,8 @@ pub struct DebugSetup {
     pub interruption: Interruption,
     /// Prints a line for the user.
     pub tell: fn(&str),
+    /// Lets a run show its progress. Only the first does, before a tool has the terminal.
+    pub show_progress: fn(&Waits),
 }
 
 impl DebugSetup {
@@ -93,6 +95,9 @@ impl BackgroundRun {
         remove_tree(&setup.nodes())?;
         let (sender, reports) = channel();
         let mut run = Self { setup: setup.clone(), interruption: Interruption::default(), reports, thread: None };
+        if node.is_none() {
+            (setup.show_progress)(run.interruption.waits());
+        }
         let (setup, interruption) = (setup.clone(), run.interruption.clone());
         run.thread = Some(thread::Builder::new().spawn(move || {
             let connect = Rc::new(move |node, incarnation: Incarnation, socket| {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::cluster::{Interruption, Waits};
 
 use crate::node_process::NodeProcess;
 use crate::timer_thread::TimerThread;

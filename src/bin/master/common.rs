@@ -153,9 +153,13 @@ pub fn explain(failure: SystemError) -> Verdict {
 /// Listens for signals, and tells the user of long waits and of the progress of one run at a time.
 pub fn listen() -> Result<Interruption, SystemError> {
     let interruption = listen_for_signals()?;
-    announce(interruption.waits())?;
-    enable_run_progress(interruption.waits());
+    show_progress(interruption.waits())?;
     Ok(interruption)
+}
+
+pub fn show_progress(waits: &Waits) -> Result<(), SystemError> {
+    enable_run_progress(waits);
+    announce(waits)
 }
 
 /// Tells the user of long waits, if standard error is a terminal. A file must not depend on the speed of the machine.

@@ -6,10 +6,11 @@ use std::time::Duration;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_debug::{DebugOptions, DebugSetup, DebugTool, StopPoint};
+use splitbrain_process::listen_for_signals;
 use splitbrain_sim::experiment::{check, parse_checked};
 
 use crate::arguments::DebugArguments;
-use crate::common::{Extent, listen, read_source, scratch_directory, tell};
+use crate::common::{Extent, read_source, scratch_directory, show_progress, tell};
 
 pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
     let DebugArguments {
@@ -19,7 +20,7 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
         process,
         core,
         shell,
-        listen: socket,
+        listen,
         gdb,
         seed,
         parameters,
@@ -30,14 +31,14 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
     } = arguments;
     let (source, _) = read_source(Some(&script), format, Extent::Whole, &parameters.set)?;
     let script = Arc::new(parse_checked(&source, |statements| check(statements, None))?);
-    let tool = match (core, socket) {
+    let tool = match (core, listen) {
         (Some(file), _) => DebugTool::Core(file),
         (_, Some(path)) => DebugTool::Listen(path),
         _ if shell => DebugTool::Shell,
         _ => DebugTool::Gdb(gdb.unwrap_or_else(|| "gdb".into())),
     };
     let _orphans = Orphans::adopt()?;
-    let interruption = listen()?;
+    let interruption = listen_for_signals()?;
     let (scratch, _removal) = scratch_directory(&interruption)?;
     let step_limit = Duration::from_secs(step_limit);
     let setup = DebugSetup {
@@ -47,6 +48,8 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
         scratch: scratch.path().to_owned(),
         interruption,
         tell: |line| tell(line),
+        // An error only means that no progress is shown.
+        show_progress: |waits| _ = show_progress(waits),
     };
     let point = at.unwrap_or(StopPoint::Failure);
     let result = splitbrain_debug::debug(

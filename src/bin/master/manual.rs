@@ -24,7 +24,7 @@ const PARTS: [(&str, &[Page]); 4] = [
         "How-to guides",
         pages!("guides":
             "kinds-of-nodes" "any-program" "course-projects" "adapters" "library" "ci" "show"
-            "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
+            "debugging" "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
             "upgrading"),
     ),
     (

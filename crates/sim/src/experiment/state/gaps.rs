@@ -96,7 +96,7 @@ impl Experiment {
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
         let mut gaps = self.cluster.conduct.sanitizers.take_gaps();
         for gap in &mut gaps {
-            gap.message = self.settings.services.with_legend(&gap.message);
+            gap.message = self.settings.services.in_message(&gap.message);
         }
         self.report_gaps(gaps)
     }
