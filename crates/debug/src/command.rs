@@ -147,7 +147,7 @@ impl Session<'_> {
         }
         Ok(match fault {
             Some(fault) => describe_fault(fault),
-            None if is_alive => "has last run".to_owned(),
+            None if is_alive => "is as its last step left it".to_owned(),
             None => "is about to end".to_owned(),
         })
     }

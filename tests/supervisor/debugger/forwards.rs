@@ -98,10 +98,11 @@ fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
     terminal.wait_for("(gdb) ");
     terminal.press("watch count\ncontinue\n");
     terminal.wait_for("New value = 1");
-    terminal.press("delete 1\n");
-    for _ in 0..2 {
-        terminal.press("continue\n");
-        terminal.wait_for("Continuing.");
+    // Before it has resumed the process, gdb keeps Ctrl-C to itself.
+    terminal.press("set pagination off\nset debug remote 1\n");
+    for command in ["condition 1 count < 0", "delete 1", "frame"] {
+        terminal.press(&format!("{command}\ncontinue\n"));
+        terminal.wait_for("vCont;c");
         terminal.press("\x03");
         terminal.wait_for("received signal SIGINT");
         terminal.wait_for("(gdb) ");

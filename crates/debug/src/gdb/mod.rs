@@ -17,6 +17,7 @@ use std::os::fd::AsRawFd as _;
 use std::path::Path;
 use std::process::Command;
 
+use gdbstub::common::Signal;
 use gdbstub::stub::state_machine::GdbStubStateMachine as Stub;
 use gdbstub::stub::{DisconnectReason, GdbStub, MultiThreadStopReason};
 use splitbrain_core::base::Verdict;
@@ -77,6 +78,7 @@ pub fn serve(debuggee: &mut Debuggee, socket: PrivateSocket, has_given_up: &mut 
         .packet_buffer_size(PACKET_BYTES)
         .build()
         .map_err(io::Error::other)?;
+    let mut has_reported_interrupt = false;
     let mut next = stub.run_state_machine(&mut target);
     loop {
         next = match next {
@@ -89,9 +91,13 @@ pub fn serve(debuggee: &mut Debuggee, socket: PrivateSocket, has_given_up: &mut 
                 connection.send_pending();
                 // While the process runs, gdb sends nothing but Ctrl-C.
                 let reason = target.move_process(&|| connection.has_input())?;
+                has_reported_interrupt =
+                    matches!(reason, MultiThreadStopReason::SignalWithThread { signal: Signal::SIGINT, .. });
                 running.report_stop(&mut target, reason)
             }
             Ok(Stub::CtrlCInterrupt(interrupt)) => {
+                // It may have crossed a stop that gdb hides, such as that of a false condition.
+                target.is_interrupt_due = !has_reported_interrupt;
                 interrupt.interrupt_handled(&mut target, None::<MultiThreadStopReason<u64>>)
             }
             Ok(Stub::Disconnected(mut end)) => {

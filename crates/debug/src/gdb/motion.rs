@@ -26,6 +26,9 @@ type Reason = MultiThreadStopReason<u64>;
 
 impl GdbTarget<'_> {
     pub fn move_process(&mut self, is_interrupted: &dyn Fn() -> bool) -> io::Result<Reason> {
+        if std::mem::take(&mut self.is_interrupt_due) {
+            return Ok(self.reason_for(&DebugStopCause::Reached));
+        }
         let incarnation = self.debuggee.position.moment.incarnation;
         let reason = match self.motion {
             Motion::Forward => self.move_forwards(is_interrupted)?,

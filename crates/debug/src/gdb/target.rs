@@ -44,6 +44,8 @@ pub struct GdbTarget<'a> {
     pub threads: Vec<StoppedThread>,
     pub plan: StopPlan,
     pub motion: Motion,
+    /// Whether Ctrl-C ends the next motion before it begins.
+    pub is_interrupt_due: bool,
     /// The thread that gdb has last named in a request to resume.
     pub resumed_thread: Option<i32>,
     /// The files that gdb has opened, by fd.
@@ -59,6 +61,7 @@ impl<'a> GdbTarget<'a> {
             debuggee,
             plan: StopPlan::default(),
             motion: Motion::Forward,
+            is_interrupt_due: false,
             resumed_thread: None,
             files: BTreeMap::new(),
             known: StopPlan::default(),

@@ -136,6 +136,8 @@ impl Supervisor {
         let spin = &self.tasks.process_of(tid).spin;
         match (spin.was_preempted, spin.known_states.is_empty()) {
             (true, _) => Trigger { after: QUICK_PROBE_AFTER, not_before: Duration::ZERO },
+            // Ctrl-C in gdb is noticed only at a stop.
+            _ if self.debugger.is_some() => Trigger { after: FIRST_PROBE_AFTER, not_before: Duration::ZERO },
             (false, true) => Trigger { after: FIRST_PROBE_AFTER, not_before: spin.next_probe },
             (false, false) => Trigger { after: QUICK_PROBE_AFTER, not_before: spin.next_probe },
         }
