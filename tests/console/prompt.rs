@@ -223,7 +223,7 @@ fn a_terminal_shows_a_warning_once() {
         ("$0 a.txt", 1, 0),
         ("$0 -v a.txt > out", 1, 1),
         ("$0 -v a.txt 2> out", 1, 1),
-        ("$0 -v a.txt > out 2>&1", 0, 2),
+        ("$0 -v a.txt > out 2>&1", 0, 1),
     ] {
         fs::write(folder.path().join("out"), "").expect("our folder");
         let mut shell = Command::new("sh");

@@ -119,6 +119,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
         let line = said.lines().find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin} in {said}"));
         let message = line.rsplit("::").next().unwrap().replace("%0A", "\n");
         assert!(message.chars().count() <= LONGEST, "{message}");
+        let message = message.trim_end_matches("\ndebug: master debug scripts/b.txt");
         assert!(message.ends_with(&format!("\nrepeat: master -v scripts/{command}.txt")), "{message}");
         let cause = message.lines().next().unwrap();
         let cause = cause.trim_start_matches("scripts/a.txt:5: ").split(" (").next().unwrap();

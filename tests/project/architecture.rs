@@ -109,6 +109,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "time::Duration",
         &[
             "crates/container",
+            "crates/debug",
             "crates/host/src/platform",
             "crates/explore/src/search/processes.rs",
             "crates/process",

@@ -12,13 +12,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::config::RawPath;
+use crate::stack_files::NamedFrame;
 
 /// How many aligned words of 8 bytes a user can watch. Spin detection and reruns need the other debug registers.
 pub const MAX_WATCHED_WORDS: usize = 2;
 
 /// A point in the life of a node that is the same in every run. Between two of them only one thread runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Moment {
+pub struct NodeMoment {
     /// How often the node has been restarted.
     pub incarnation: u64,
     /// The node's step, or 0 before the first.
@@ -27,7 +28,7 @@ pub struct Moment {
     pub index: u64,
 }
 
-impl Moment {
+impl NodeMoment {
     /// The index at which all threads are blocked again.
     pub const END_OF_STEP: u64 = u64::MAX - 1;
 
@@ -66,9 +67,11 @@ pub enum ProcessFault {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct StopPlan {
     /// It stops as soon as this moment has come.
-    pub until: Option<Moment>,
+    pub until: Option<NodeMoment>,
     /// Each breakpoint, with the code there. It is inactive while something else is mapped at its address.
     pub breakpoints: BTreeMap<u64, Vec<u8>>,
+    /// The breakpoint that may lie within an instruction, and therefore needs a debug register.
+    pub guessed_breakpoint: Option<u64>,
     /// It stops when the content of one of these ranges has changed.
     pub watched: Vec<Range<u64>>,
     /// This thread stops at its first instruction outside the range.
@@ -86,7 +89,7 @@ pub fn watched_words(ranges: &[Range<u64>]) -> impl Iterator<Item = u64> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DebugStop {
     /// The last moment that has come.
-    pub moment: Moment,
+    pub moment: NodeMoment,
     /// The thread that has caused the stop, or else any.
     pub thread: i32,
     /// The address of that thread's next instruction.
@@ -144,25 +147,29 @@ pub enum DebugRequest {
     Read(Range<u64>),
     /// Respond with the [`DebugReport::Path`] by which other processes reach this file of the node.
     Locate(RawPath),
-    /// Respond with the [`DebugReport::Addresses`] of the instruction that ends at this address, if there is one.
+    /// Respond with the [`DebugReport::Addresses`] of the instruction that seems to end at this address, if any.
     InstructionBefore(u64),
     /// Respond with the [`DebugReport::Addresses`] at which Go and Rust begin to die of a panic.
     PanicFunctions,
+    /// Respond with the [`DebugReport::Frames`] of the instruction that has just changed memory.
+    Writer,
 }
 
 /// What a supervisor tells `master debug`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub enum DebugReport {
     /// The supervisor has started. A node with a network has its own `/tmp`, which others reach by this path.
     Hello(Option<RawPath>),
     /// A process could be stopped at this moment. This is sent at its start, at the end of each step, and before it ends.
-    Seen(ProcessImage, Moment, Option<ProcessFault>),
+    Seen(ProcessImage, NodeMoment, Option<ProcessFault>),
     /// The debugged process has stopped.
     Stopped(DebugStop),
     /// The threads of the process, starting with that of the stop.
     Threads(Vec<StoppedThread>),
     /// The content of memory.
     Bytes(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// A stack, innermost first.
+    Frames(Vec<NamedFrame>),
     /// A path of the host.
     Path(RawPath),
     /// Addresses of instructions.

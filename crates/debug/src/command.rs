@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use splitbrain_container::debug_link::NodeMoment;
 use splitbrain_core::base::{NodeName, ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_host::whole_file::expect_writable;
 
@@ -60,6 +61,7 @@ pub fn debug(setup: &DebugSetup, options: &DebugOptions) -> Result<Verdict, Tool
     let hashes = std::mem::take(&mut survey.timeline.hashes).into();
     let nodes = survey.nodes(options.node.as_deref())?;
     let session = Session { setup, options, survey: &survey, hashes };
+    session.tell_failure();
     let process = || survey.process(&nodes, options.process.as_deref());
     let result = match &options.tool {
         DebugTool::Gdb(program) => session.with_process(process()?, &|it| run_gdb(it, program, &options.arguments)),
@@ -120,12 +122,13 @@ impl Session<'_> {
         tool: &dyn Fn(&mut Debuggee) -> io::Result<Verdict>,
     ) -> io::Result<Verdict> {
         let tell = self.setup.tell;
-        self.tell_failure();
         let mut debuggee = Debuggee::start(self.setup, process, Arc::clone(&self.hashes))?;
         let state = self.go_to_point(&mut debuggee)?;
-        tell(&format!("stopped: {} {state}, at {}", self.survey.label(process), debuggee.when()));
+        let mut shown = process.clone();
+        shown.image.pid = debuggee.pid.unwrap_or(shown.image.pid);
+        tell(&format!("stopped: {} {state}, at {}", self.survey.label(&shown), debuggee.when()));
         let alternatives = self.survey.alternatives(process);
-        if process.fault.is_none() && self.options.process.is_none() && !alternatives.is_empty() {
+        if self.options.process.is_none() && !alternatives.is_empty() {
             tell(&format!("  NODE and --process choose another: {alternatives}"));
         }
         let verdict = tool(&mut debuggee)?;
@@ -137,9 +140,9 @@ impl Session<'_> {
 
     /// Returns the state of the process there, in words.
     fn go_to_point(&self, debuggee: &mut Debuggee) -> io::Result<String> {
-        let SurveyedProcess { first, last, fault, is_alive, .. } = debuggee.process;
+        let SurveyedProcess { last, fault, is_alive, .. } = debuggee.process;
         if self.options.point == StopPoint::Start {
-            return debuggee.go_to(first).map(|()| "starts".to_owned());
+            return debuggee.go_to(NodeMoment::default()).map(|()| "starts".to_owned());
         }
         debuggee.go_to(last)?;
         if debuggee.has_fixed_addresses && (Rewinder { debuggee, is_interrupted: &|| false }).rewind_to_panic()? {
@@ -147,14 +150,16 @@ impl Session<'_> {
         }
         Ok(match fault {
             Some(fault) => describe_fault(fault),
-            None if is_alive => "is as its last step left it".to_owned(),
-            None => "is about to end".to_owned(),
+            None if is_alive && self.survey.timeline.dead_nodes.contains(&debuggee.process.node) => {
+                "has died with its node, and is shown after its last step".to_owned()
+            }
+            None if is_alive => "has not changed since its last step".to_owned(),
+            None => "has ended, and is shown as it was last seen".to_owned(),
         })
     }
 
     fn open_shell(&self, node: NodeName) -> io::Result<Verdict> {
         let tell = self.setup.tell;
-        self.tell_failure();
         let name = self.survey.services.name_of(node);
         let copy = self.setup.scratch.join(format!("copy-of-{name}"));
         let hash = copy_node_files(self.setup, node, Arc::clone(&self.hashes), &copy, self.options.wants_hash)?;

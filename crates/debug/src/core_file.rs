@@ -135,6 +135,7 @@ fn prpsinfo(debuggee: &Debuggee, code: &ExportedCode) -> Vec<u8> {
     structure(
         136,
         &[
+            (0, &[3, b'T']),                                 // pr_state and pr_sname: stopped
             (24, &debuggee.process.image.pid.to_le_bytes()), // pr_pid
             (40, &name[..name.len().min(15)]),               // pr_fname
             (56, &path[..path.len().min(79)]),               // pr_psargs

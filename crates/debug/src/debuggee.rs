@@ -1,11 +1,13 @@
 //! The process that is being debugged. It outlives restarts of its node, and reruns of the script.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use splitbrain_container::NamedFrame;
 use splitbrain_container::debug_link::{
-    DebugReport, DebugRequest, DebugStop, DebugStopCause, Moment, StopPlan, StoppedThread,
+    DebugReport, DebugRequest, DebugStop, DebugStopCause, NodeMoment, StopPlan, StoppedThread,
 };
 use splitbrain_core::base::Time;
 use splitbrain_host::features::HostFeature;
@@ -19,6 +21,8 @@ use crate::timeline::Comparer;
 
 /// So much code tells a breakpoint's instruction from whatever else may be mapped at its address.
 const COMPARED_CODE_BYTES: usize = 8;
+/// The beginning of an executable has its build ID, and the sizes of its segments.
+const COMPARED_HEADER_BYTES: u64 = 4_096;
 
 pub struct Debuggee {
     pub setup: DebugSetup,
@@ -29,14 +33,15 @@ pub struct Debuggee {
     pub position: ExecutionPosition,
     pub stop: DebugStop,
     /// The latest moment at which it is known to exist.
-    pub last_moment: Moment,
+    pub last_moment: NodeMoment,
     run: BackgroundRun,
     /// The supervisor of the current incarnation, and the pid of the process there.
     link: Option<Arc<SupervisorLink>>,
-    pid: Option<i32>,
+    pub pid: Option<i32>,
     expected_hashes: Arc<[u128]>,
     divergence: Arc<OnceLock<Time>>,
     has_warned: bool,
+    executable_header: Option<Vec<u8>>,
 }
 
 impl Debuggee {
@@ -48,7 +53,7 @@ impl Debuggee {
             process: process.clone(),
             has_fixed_addresses: HostFeature::FixedAddresses.refusal(&platform().own_program()).is_none(),
             position: ExecutionPosition::default(),
-            stop: DebugStop { moment: Moment::default(), thread: 0, address: 0, cause: DebugStopCause::Reached },
+            stop: DebugStop { moment: NodeMoment::default(), thread: 0, address: 0, cause: DebugStopCause::Reached },
             last_moment: process.last,
             run: start_run(setup, process, &expected_hashes, &divergence)?,
             link: None,
@@ -56,11 +61,12 @@ impl Debuggee {
             expected_hashes,
             divergence,
             has_warned: false,
+            executable_header: None,
         })
     }
 
     /// Runs the script from its beginning, to the first stop at or after a moment.
-    pub fn go_to(&mut self, moment: Moment) -> io::Result<()> {
+    pub fn go_to(&mut self, moment: NodeMoment) -> io::Result<()> {
         if self.link.take().is_some() {
             self.run.kill();
             self.divergence = Arc::default();
@@ -73,9 +79,19 @@ impl Debuggee {
             }
             if self.stop.moment >= moment {
                 self.position = self.stop.moment.into();
-                return Ok(());
+                return self.check_executable();
             }
         }
+    }
+
+    /// After a rebuild the trace may be the same, but gdb's addresses are wrong.
+    fn check_executable(&mut self) -> io::Result<()> {
+        let mut header = Vec::new();
+        File::open(self.locate("/proc/self/exe")?)?.take(COMPARED_HEADER_BYTES).read_to_end(&mut header)?;
+        if *self.executable_header.get_or_insert_with(|| header.clone()) != header {
+            return Err(io::Error::other("the program was rebuilt; start `master debug` again"));
+        }
+        Ok(())
     }
 
     /// Continues to the next stop, and sets `stop` but not `position`. Returns false if the run ends first.
@@ -97,7 +113,10 @@ impl Debuggee {
                     return Ok(true);
                 }
                 RunNews::Report(..) | RunNews::Silence => {}
-                RunNews::Over => return Ok(false),
+                RunNews::Over => {
+                    self.warn_of_divergence();
+                    return Ok(false);
+                }
             }
             if is_interrupted() {
                 self.send(&DebugRequest::Interrupt);
@@ -130,6 +149,13 @@ impl Debuggee {
         Ok(self.run.join().1)
     }
 
+    /// Returns why the process cannot go backwards, if that is so.
+    pub fn rewind_refusal(&self) -> Option<String> {
+        let reason = "going backwards needs the same addresses in each run, and this host randomizes them (see `master \
+                      doctor`); use `--at start`, `watch` and `continue` instead";
+        (!self.has_fixed_addresses).then(|| reason.to_owned())
+    }
+
     /// Says where the run stands.
     pub fn when(&self) -> String {
         let RunPosition { line, now } = self.run.interruption.waits().position();
@@ -153,6 +179,10 @@ impl Debuggee {
     pub fn locate(&self, path: impl AsRef<Path>) -> io::Result<PathBuf> {
         let request = DebugRequest::Locate(path.as_ref().into());
         if let DebugReport::Path(path) = self.ask(&request)? { Ok(path.to_path_buf()) } else { Err(killed()) }
+    }
+
+    pub fn frames_of_writer(&self) -> io::Result<Vec<NamedFrame>> {
+        if let DebugReport::Frames(frames) = self.ask(&DebugRequest::Writer)? { Ok(frames) } else { Err(killed()) }
     }
 
     pub fn addresses(&self, request: &DebugRequest) -> io::Result<Vec<u64>> {

@@ -1,13 +1,15 @@
 //! Copies the files that a node has at the stop point. The node may be dead.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, OnceLock};
 
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, StopPlan};
 use splitbrain_container::leads_to_machine;
 use splitbrain_core::base::NodeName;
@@ -89,6 +91,24 @@ fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<
     Ok(())
 }
 
+/// A database may have a sparse file that is larger than the disk.
+fn copy_sparse_file(from: &Path, to: &Path) -> io::Result<()> {
+    let (source, mut copy) = (File::open(from)?, File::create_new(to)?);
+    let mut end = 0;
+    loop {
+        let start = match seek(&source, SeekFrom::Data(end)) {
+            Err(Errno::NXIO) => break,
+            start => start?,
+        };
+        end = seek(&source, SeekFrom::Hole(start))?;
+        seek(&source, SeekFrom::Start(start))?;
+        seek(&copy, SeekFrom::Start(start))?;
+        io::copy(&mut (&source).take(end - start), &mut copy)?;
+    }
+    copy.set_len(source.metadata()?.len())?;
+    copy.set_permissions(source.metadata()?.permissions())
+}
+
 /// Leaves out sockets and FIFOs, which have no content.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     let file = from.symlink_metadata()?;
@@ -97,7 +117,7 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     }
     let _access = OwnerAccess::to_read(from);
     if file.is_file() {
-        fs::copy(from, to)?;
+        copy_sparse_file(from, to)?;
     } else if file.is_dir() {
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {

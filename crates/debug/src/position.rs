@@ -5,11 +5,11 @@
 
 use std::ops::Range;
 
-use splitbrain_container::debug_link::{DebugStop, DebugStopCause, Moment, StopPlan};
+use splitbrain_container::debug_link::{DebugStop, DebugStopCause, NodeMoment, StopPlan};
 
 #[derive(Clone, Debug, Default)]
 pub struct ExecutionPosition {
-    pub moment: Moment,
+    pub moment: NodeMoment,
     pub landmarks: Vec<StopLandmark>,
 }
 
@@ -21,8 +21,8 @@ pub enum StopLandmark {
     Change(Range<u64>),
 }
 
-impl From<Moment> for ExecutionPosition {
-    fn from(moment: Moment) -> Self {
+impl From<NodeMoment> for ExecutionPosition {
+    fn from(moment: NodeMoment) -> Self {
         Self { moment, landmarks: Vec::new() }
     }
 }

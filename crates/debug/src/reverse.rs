@@ -1,8 +1,9 @@
 //! Moves a process backwards: one rerun finds the last stop before the present, and another ends there.
 
 use std::io;
+use std::ops::Range;
 
-use splitbrain_container::debug_link::{DebugRequest, DebugStop, DebugStopCause, Moment, ProcessFault, StopPlan};
+use splitbrain_container::debug_link::{DebugRequest, DebugStop, DebugStopCause, NodeMoment, ProcessFault, StopPlan};
 
 use crate::debuggee::{Debuggee, not_repeated};
 use crate::position::ExecutionPosition;
@@ -10,16 +11,20 @@ use crate::position::ExecutionPosition;
 const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 /// The exit codes of a panic in Go and in Rust.
 const PANIC_EXITS: [ProcessFault; 2] = [ProcessFault::Exit(2), ProcessFault::Exit(101)];
+const MAX_RARE_HITS: usize = 1_000;
 
 /// What a search looks for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum Wanted<'a> {
     /// A breakpoint of the plan, or a change of the memory that it watches.
     Hit,
+    /// The same, but the search fails with `QuotaExceeded` after [`MAX_RARE_HITS`].
+    RareHit,
     /// A breakpoint of the plan from which this thread reaches the goal in one instruction.
     Predecessor(i32),
     /// Any instruction of this thread.
     Instruction(i32),
+    /// Nothing, but this sees each change of the memory that the plan watches.
+    EachChange(&'a mut dyn FnMut(&Debuggee) -> io::Result<()>),
 }
 
 /// A stop that a search has found.
@@ -38,9 +43,8 @@ impl Rewinder<'_> {
     /// Goes to the last hit of a breakpoint, or to just before the last change of watched memory, and returns that stop.
     /// Without either it goes to the start of the process.
     pub fn reverse_continue(&mut self, plan: &StopPlan) -> io::Result<Option<DebugStop>> {
-        let present = self.debuggee.position.clone();
-        let Some(found) = self.search(Moment::default(), &present, plan, Wanted::Hit)? else {
-            return self.debuggee.go_to(Moment::default()).map(|()| None);
+        let Some(found) = self.last_hit(plan)? else {
+            return self.debuggee.go_to(NodeMoment::default()).map(|()| None);
         };
         if matches!(found.stop.cause, DebugStopCause::Changed { .. }) {
             self.go_before(&found)?;
@@ -48,6 +52,25 @@ impl Rewinder<'_> {
             self.seek(&found.position)?;
         }
         Ok(Some(found.stop))
+    }
+
+    fn last_hit(&mut self, plan: &StopPlan) -> io::Result<Option<Found>> {
+        let present = self.debuggee.position.clone();
+        match self.search(NodeMoment::default(), &present, plan, Wanted::RareHit) {
+            Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {}
+            result => return result,
+        }
+        (self.debuggee.setup.tell)("note: there are many hits, and each of the recent ones takes time; Ctrl-C cancels");
+        // What happens often has probably happened lately.
+        let mut steps = 0;
+        while steps < present.moment.step {
+            let from = NodeMoment { step: present.moment.step - steps, index: 0, ..present.moment };
+            if let Some(found) = self.search(from, &present, plan, Wanted::Hit)? {
+                return Ok(Some(found));
+            }
+            steps = 4 * steps + 1;
+        }
+        self.search(NodeMoment::default(), &present, plan, Wanted::Hit)
     }
 
     /// Undoes the last instruction of a thread, which is at `address`. Returns false, and stays, if that is not found.
@@ -72,6 +95,17 @@ impl Rewinder<'_> {
         self.seek(&found.position).map(|()| true)
     }
 
+    /// Runs the script again to the present, and stops for `visit` after each change of some memory.
+    pub fn visit_changes(
+        &mut self,
+        range: Range<u64>,
+        visit: &mut dyn FnMut(&Debuggee) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let present = self.debuggee.position.clone();
+        let plan = StopPlan { watched: vec![range], ..StopPlan::default() };
+        self.search(NodeMoment::default(), &present, &plan, Wanted::EachChange(visit)).map(drop)
+    }
+
     /// Runs the script again, to a position.
     pub fn seek(&mut self, goal: &ExecutionPosition) -> io::Result<()> {
         self.search(goal.moment, goal, &StopPlan::default(), Wanted::Hit).map(drop)
@@ -80,13 +114,14 @@ impl Rewinder<'_> {
     /// Goes to the instruction before a stop. Returns false if it has only got to the stop itself.
     fn go_before(&mut self, Found { position: goal, stop }: &Found) -> io::Result<bool> {
         let mut plan = self.plan_for(&DebugRequest::InstructionBefore(stop.address))?;
+        plan.guessed_breakpoint = plan.breakpoints.keys().next().copied();
         let follows_syscall = plan.breakpoints.values().any(|code| code.starts_with(&SYSCALL_INSTRUCTION));
         if !follows_syscall && stop.cause != DebugStopCause::Arrived {
             // An instruction that repeats or faults is still the next one.
             self.debuggee.add_breakpoint(&mut plan, stop.address)?;
         }
         // An emulated instruction or a fault ends a moment, and a syscall may have blocked for long.
-        let nearby = Moment { index: goal.moment.index.saturating_sub(1), ..goal.moment };
+        let nearby = NodeMoment { index: goal.moment.index.saturating_sub(1), ..goal.moment };
         let from = if follows_syscall { start_of_incarnation(goal.moment) } else { nearby };
         let mut found = self.search(from, goal, &plan, Wanted::Predecessor(stop.thread))?;
         if found.is_none() {
@@ -108,10 +143,10 @@ impl Rewinder<'_> {
     /// Runs the script again to `goal`, and returns the last wanted stop since `from`.
     fn search(
         &mut self,
-        from: Moment,
+        from: NodeMoment,
         goal: &ExecutionPosition,
         plan: &StopPlan,
-        wanted: Wanted,
+        mut wanted: Wanted<'_>,
     ) -> io::Result<Option<Found>> {
         self.debuggee.go_to(from)?;
         let mut route = Route { goal, passed: 0 };
@@ -138,7 +173,10 @@ impl Rewinder<'_> {
             let is_arrival = stop.cause == DebugStopCause::Arrived && !route.is_complete(stop)?;
             let is_breakpoint = is_arrival && plan.breakpoints.contains_key(&stop.address);
             match wanted {
-                Wanted::Hit if is_breakpoint || is_watched_change(stop, &plan) => last.set(position, stop),
+                Wanted::RareHit if last.count > MAX_RARE_HITS => return Err(io::ErrorKind::QuotaExceeded.into()),
+                Wanted::Hit | Wanted::RareHit if is_breakpoint || is_watched_change(stop, &plan) => {
+                    last.set(position, stop)
+                }
                 Wanted::Instruction(thread) if is_arrival && stop.thread == thread => last.set(position, stop),
                 Wanted::Predecessor(thread) if is_breakpoint && stop.thread == thread => {
                     last.set(position, stop);
@@ -148,7 +186,8 @@ impl Rewinder<'_> {
                     last = LastStop::default();
                     plan.step = None;
                 }
-                Wanted::Hit | Wanted::Instruction(_) | Wanted::Predecessor(_) => {}
+                Wanted::EachChange(ref mut visit) if is_watched_change(stop, &plan) => visit(self.debuggee)?,
+                _ => {}
             }
         }
         last.keep_landmarks(std::mem::replace(&mut self.debuggee.position, goal.clone()));
@@ -156,8 +195,8 @@ impl Rewinder<'_> {
     }
 }
 
-fn start_of_incarnation(moment: Moment) -> Moment {
-    Moment { incarnation: moment.incarnation, ..Moment::default() }
+fn start_of_incarnation(moment: NodeMoment) -> NodeMoment {
+    NodeMoment { incarnation: moment.incarnation, ..NodeMoment::default() }
 }
 
 fn is_watched_change(stop: &DebugStop, plan: &StopPlan) -> bool {
@@ -202,11 +241,14 @@ impl Route<'_> {
 struct LastStop {
     found: Option<Found>,
     landmark_count: usize,
+    /// How many stops have been wanted.
+    count: usize,
 }
 
 impl LastStop {
     fn set(&mut self, position: &ExecutionPosition, stop: &DebugStop) {
         self.found = Some(Found { position: position.moment.into(), stop: stop.clone() });
+        self.count += 1;
         self.landmark_count = position.landmarks.len();
     }
 

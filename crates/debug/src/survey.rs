@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use nix::sys::signal::Signal;
-use splitbrain_container::debug_link::{DebugReport, DebugRequest, Moment, ProcessFault, ProcessImage, StopPlan};
+use splitbrain_container::debug_link::{DebugReport, DebugRequest, NodeMoment, ProcessFault, ProcessImage, StopPlan};
 use splitbrain_core::base::{NamedServices, NodeName, SystemError, ToolError};
 use splitbrain_core::trace::StopReason;
 use splitbrain_host::features::HostFeature;
@@ -15,7 +15,7 @@ use splitbrain_host::platform::platform;
 use splitbrain_sim::experiment::{ScriptOutcome, named_services};
 
 use crate::run::{BackgroundRun, DebugSetup, RunNews};
-use crate::timeline::{StopPoint, Surveyor, Timeline};
+use crate::timeline::{StopPoint, SurveyedTrace, Surveyor};
 
 /// Programs that start or wait for the one that matters.
 const WRAPPERS: [&str; 14] =
@@ -27,9 +27,9 @@ const MAX_LISTED_PROCESSES: usize = 12;
 pub struct SurveyedProcess {
     pub node: NodeName,
     pub image: ProcessImage,
-    pub first: Moment,
+    pub first: NodeMoment,
     /// Its last moment up to the stop point, and what is wrong then.
-    pub last: Moment,
+    pub last: NodeMoment,
     pub fault: Option<ProcessFault>,
     /// Whether it still exists after the node's last step.
     pub is_alive: bool,
@@ -63,7 +63,7 @@ pub fn describe_fault(fault: ProcessFault) -> String {
 /// A run up to its stop point.
 pub struct Survey {
     pub point: StopPoint,
-    pub timeline: Timeline,
+    pub timeline: SurveyedTrace,
     pub services: NamedServices,
     processes: Vec<SurveyedProcess>,
 }
@@ -71,7 +71,7 @@ pub struct Survey {
 impl Survey {
     pub fn take(setup: &DebugSetup, point: StopPoint) -> Result<Self, ToolError> {
         let services = named_services(&setup.script.statements);
-        let mut survey = Self { point, timeline: Timeline::default(), services, processes: Vec::new() };
+        let mut survey = Self { point, timeline: SurveyedTrace::default(), services, processes: Vec::new() };
         let failed = || SystemError::while_trying(|| "run the script".to_owned());
         let outcome = survey.run(setup).map_err(failed())?;
         if outcome.uses_real_time {
@@ -83,7 +83,7 @@ impl Survey {
             if outcome.stop_reason == Some(StopReason::Environment) {
                 return Err(failed()(io::Error::other(outcome.stopped.unwrap_or_default())).into());
             }
-            let Timeline { now, command: (line, _), .. } = survey.timeline;
+            let SurveyedTrace { now, command: (line, _), .. } = survey.timeline;
             return Err(ToolError::usage(format!(
                 "the run never reaches that point; it ends at {now}s, after line {line}"
             )));
@@ -165,16 +165,31 @@ impl Survey {
             let is_suspect = self.is_at_failure() && self.timeline.suspect == Some(*node);
             let has_crash = self.processes.iter().any(|it| it.node == *node && self.has_crashed(it));
             let has_program = self.processes.iter().any(|it| it.node == *node && !it.image.is_command);
-            Reverse((is_suspect, has_crash, has_program, mentioned.contains(node), node.is_server()))
+            Reverse((
+                is_suspect,
+                has_crash,
+                has_program,
+                has_program && mentioned.contains(node),
+                node.is_server(),
+                mentioned.contains(node),
+            ))
         });
         Ok(nodes)
     }
 
     /// Returns whether a process has crashed, and so may explain the failure.
     fn has_crashed(&self, process: &SurveyedProcess) -> bool {
+        // The script has gone on after an earlier command, so it has expected that crash.
+        let is_expected = process.image.is_command && !self.is_recent(process);
         self.is_at_failure()
+            && !is_expected
             && matches!(process.fault, Some(ProcessFault::Signal(_) | ProcessFault::Stuck))
             && process.last.incarnation == self.timeline.nodes[&process.node].incarnation
+    }
+
+    /// Returns whether a process has run during the last command.
+    fn is_recent(&self, process: &SurveyedProcess) -> bool {
+        self.timeline.before_command.get(&process.node) < Some(&process.last)
     }
 
     /// Returns the most likely process on the first of these nodes that has one with this name or pid.
@@ -208,13 +223,17 @@ impl Survey {
         )))
     }
 
-    /// Lists the live processes that the user could have chosen instead.
+    /// Lists the live processes and the recent commands that the user could have chosen instead.
     pub fn alternatives(&self, chosen: &SurveyedProcess) -> String {
-        self.list(|it| it.is_alive && !it.is_wrapper() && (it.node, &it.image) != (chosen.node, &chosen.image))
+        let is_notable =
+            |it: &SurveyedProcess| it.is_alive && !it.is_wrapper() || it.image.is_command && self.is_recent(it);
+        self.list(|it| is_notable(it) && (it.node, &it.image) != (chosen.node, &chosen.image))
     }
 
     fn list(&self, is_listed: impl Fn(&SurveyedProcess) -> bool) -> String {
-        let mut labels: Vec<_> = self.processes.iter().filter(|it| is_listed(it)).map(|it| self.label(it)).collect();
+        let mut listed: Vec<_> = self.processes.iter().filter(|it| is_listed(it)).collect();
+        listed.sort_by_key(|it| it.image.is_command);
+        let mut labels: Vec<_> = listed.iter().map(|it| self.label(it)).collect();
         if labels.len() > MAX_LISTED_PROCESSES {
             let rest = labels.split_off(MAX_LISTED_PROCESSES).len();
             labels.push(format!("and {rest} more"));
@@ -225,7 +244,7 @@ impl Survey {
     pub fn label(&self, process: &SurveyedProcess) -> String {
         format!(
             "{} (pid {}) on {}",
-            process.name().escape_debug(),
+            process.image.names.first().cloned().unwrap_or_else(|| process.name()).escape_debug(),
             process.image.pid,
             self.services.name_of(process.node)
         )

@@ -1,11 +1,11 @@
 //! Observes the trace: in the survey to find the point at which to stop, and later to check that the run repeats.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use splitbrain_container::debug_link::Moment;
+use splitbrain_container::debug_link::NodeMoment;
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
 use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, StopReason, TraceHash};
 
@@ -14,7 +14,7 @@ use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, Scr
 pub enum StopPoint {
     /// At the first failure, or else at the end.
     Failure,
-    /// At the first instruction of the process that [`StopPoint::Failure`] would show.
+    /// At the first instruction of the program that [`StopPoint::Failure`] would show, before any restart.
     Start,
     /// After all that happens at this time.
     Time(Time),
@@ -39,13 +39,16 @@ impl FromStr for StopPoint {
 
 /// What the survey has seen up to the stop point.
 #[derive(Debug, Default)]
-pub struct Timeline {
+pub struct SurveyedTrace {
     pub has_reached_point: bool,
     /// The hash of the trace after each event.
     pub hashes: Vec<u128>,
     pub now: Time,
     /// The end of each node's last step.
-    pub nodes: BTreeMap<NodeName, Moment>,
+    pub nodes: BTreeMap<NodeName, NodeMoment>,
+    pub dead_nodes: BTreeSet<NodeName>,
+    /// What `nodes` was before the last command.
+    pub before_command: BTreeMap<NodeName, NodeMoment>,
     /// The line number and the text of the last command.
     pub command: (usize, String),
     /// The first line of the first failure.
@@ -54,18 +57,23 @@ pub struct Timeline {
     pub suspect: Option<NodeName>,
 }
 
-impl Timeline {
+impl SurveyedTrace {
     fn add(&mut self, event: &Event<'_>) {
         match *event {
             Event::Node(node, NodeEvent::Started { incarnation, .. }) => {
-                self.nodes
-                    .insert(node, Moment { incarnation: incarnation.0.into(), step: 0, index: Moment::END_OF_STEP });
+                self.dead_nodes.remove(&node);
+                self.nodes.insert(
+                    node,
+                    NodeMoment { incarnation: incarnation.0.into(), step: 0, index: NodeMoment::END_OF_STEP },
+                );
             }
             Event::Node(node, NodeEvent::Step { .. }) => self.nodes.entry(node).or_default().step += 1,
             Event::Node(node, NodeEvent::Died { death: Death::Ended, .. }) => self.suspect = Some(node),
+            Event::Node(node, NodeEvent::Died { .. }) => _ = self.dead_nodes.insert(node),
             Event::Script(ScriptEvent::Command { line, text }) => {
                 self.command = (line, text.to_owned());
                 self.suspect = None;
+                self.before_command.clone_from(&self.nodes);
             }
             Event::Script(ScriptEvent::Finding { text, .. }) => self.note_failure(text),
             Event::Stopped { text, reason } => {
@@ -83,10 +91,10 @@ impl Timeline {
     }
 }
 
-/// Fills a [`Timeline`], and ends the run at the stop point.
+/// Fills a [`SurveyedTrace`], and ends the run at the stop point.
 pub struct Surveyor {
     pub point: StopPoint,
-    pub timeline: Arc<Mutex<Timeline>>,
+    pub timeline: Arc<Mutex<SurveyedTrace>>,
     pub hash: TraceHash,
 }
 

@@ -3,7 +3,7 @@
 use splitbrain_core::base::Draw;
 use test_needs::needs;
 
-use super::{Subject, assert_in_order};
+use super::{Subject, assert_in_order, batch, run};
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
@@ -27,6 +27,43 @@ fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
 fn conditions_and_steps_work_backwards() {
     let commands = "break tick if count == 16; reverse-continue; print count; delete; reverse-finish";
     assert_in_order(&Subject::of_c("\"./p tick\"", "wait 1s").gdb("", commands), &["$1 = 16", "tick();"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn changes_lists_each_write_with_its_own_line_and_stays() {
+    let output = Subject::of_c("\"./p crash\"", "wait 2s").gdb("--at 800ms", "changes other; continue; changes slot");
+    assert_in_order(
+        &output,
+        &["SIGSEGV", "\n0.25", "sets 1 in crash", "sets 3", "point: 3", "sets 0 in evict", "subject.c:27"],
+    );
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn frequent_writes_are_searched_from_the_present() {
+    let output = Subject::of_c("\"./p often\"", "wait 2s").gdb("", "watch count; reverse-continue");
+    assert_in_order(&output, &["New value = 99999", "there are many hits"]);
+}
+
+/// Padding precedes the code that calls the dynamic loader, and misleads the search for the previous instruction.
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+#[ignore = "slow"]
+fn steps_go_backwards_through_lazy_binding() {
+    let subject = Subject::of_c("\"./p family\"", "wait 1s").built("cc -g -w -pthread -Wl,-z,lazy", "subject.c");
+    let commands = "tbreak main; continue; set $main = $pc; stepi 14; reverse-stepi 14; print $pc == $main";
+    assert_in_order(&subject.gdb("--at start", commands), &["$1 = 1"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn a_rebuilt_program_ends_the_session() {
+    let subject = Subject::of_c("\"./p crash\"", "wait 1s");
+    let other = Subject::of_script("").built("cc -O1 -w -pthread", "subject.c");
+    let commands = format!("shell mv {}/p p; reverse-continue", other.path().display());
+    assert_in_order(&run(subject.master("debug s.txt --").args(batch(&commands))), &["was rebuilt", "exit status: 4"]);
 }
 
 /// Two threads count to 18 in turns. The model is the counter, and whether a thread stands before its increment.
@@ -54,22 +91,26 @@ fn random_walks_agree_with_a_model() {
     }
 }
 
-fn assert_panic_is_debugged(compiler: &str, source: &str, function: &str) {
+fn assert_panic_is_debugged(compiler: &str, source: &str, function: &str, variable: &str) {
     let subject = Subject::of_script("run \"./p\" network=ip\ncluster servers=1\nwait 1s\n").built(compiler, source);
-    let output = subject.gdb("", &format!("bt; break {function}; reverse-continue; reverse-continue; next; next"));
-    assert_in_order(&output, &["deposit (", "account=3", "account=3", "account=2", "// panics", "on s1 panics"]);
+    let output = subject
+        .gdb("", &format!("bt; break {function}; reverse-continue; reverse-continue; next; next; changes {variable}"));
+    assert_in_order(
+        &output,
+        &["deposit (", "account=3", "account=3", "account=2", "// panics", "on s1 panics", "sets 1 in "],
+    );
 }
 
 #[needs(gdb, rustc, ptrace, fixed_addresses)]
 #[test]
 #[ignore = "slow"]
 fn gdb_starts_at_a_rust_panic() {
-    assert_panic_is_debugged("rustc -g", "subject.rs", "subject::deposit");
+    assert_panic_is_debugged("rustc -g", "subject.rs", "subject::deposit", "balances[1]");
 }
 
 #[needs(gdb, go, ptrace, fixed_addresses)]
 #[test]
 #[ignore = "slow"]
 fn gdb_starts_at_a_go_panic() {
-    assert_panic_is_debugged("go build -gcflags=-N", "subject.go", "subject.go:10");
+    assert_panic_is_debugged("go build -gcflags=-N", "subject.go", "subject.go:10", "'main.balances'.array[1]");
 }

@@ -20,6 +20,13 @@ fn gdb_starts_at_the_crash_wherever_the_process_is() {
     }
 }
 
+#[needs(cc, ptrace)]
+#[test]
+fn an_expected_crash_of_an_earlier_command_is_not_the_failure() {
+    let subject = Subject::of_c("\"./p tick\"", "! exec s1 \"./p crash\"\nexpect output s1 contains done within 1s");
+    assert_in_order(&subject.debug("--core core", &[]), &["p (pid 10100) on s1 has not changed"]);
+}
+
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn a_time_or_a_line_selects_the_state() {
@@ -33,7 +40,7 @@ fn a_time_or_a_line_selects_the_state() {
 #[test]
 fn single_steps_change_nothing_that_the_program_can_see() {
     let subject = Subject::of_c("\"./p fragile\"", "wait 1s\nlog s1");
-    let output = subject.gdb("--at start", "break fragile; continue; stepi 400; bt; break spin; continue; next");
+    let output = subject.gdb("--at start", "break fragile; continue; stepi 700; bt; break spin; continue; next");
     assert_in_order(&output, &["// reads", "dprintf", "// has spun"]);
 }
 
@@ -66,8 +73,9 @@ fn every_hit_counts_among_stalls() {
 #[test]
 fn a_session_follows_restarts_in_both_directions() {
     let subject = Subject::of_c("\"./p recover {data}/file\"", "wait 1s\ncrash s1\nrestart s1\nkill s1\nrestart s1");
-    let output = subject.gdb("--at 3", "break recovered; continue; continue; reverse-continue; reverse-continue");
-    assert_in_order(&output, &["starts=2", "starts=4", "starts=2", "starts=1"]);
+    let output =
+        subject.gdb("--at start", "break recovered; continue; continue; continue; reverse-continue; reverse-continue");
+    assert_in_order(&output, &["starts=1", "starts=2", "starts=4", "starts=2", "starts=1"]);
 }
 
 #[needs(cc, gdb, ptrace)]
@@ -86,8 +94,9 @@ fn whatever_would_change_the_run_is_refused() {
 #[ignore = "slow"]
 fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
     let subject = Subject::of_c("\"./p tick\"", "wait 1s");
-    let output = subject.gdb("--at start --step-limit 4", "break tick; continue; shell sleep 5; continue; print count");
-    assert_in_order(&output, &["$1 = 1"]);
+    let output = subject
+        .gdb("--at start --step-limit 4", "break tick; continue; shell sleep 5 && echo slept; continue; print count");
+    assert_in_order(&output, &["slept", "$1 = 1"]);
 }
 
 #[needs(cc, gdb, ptrace)]

@@ -43,7 +43,7 @@ impl Subject {
 
     fn master(&self, words: &str) -> Command {
         let mut command = master_in(self.path());
-        command.args(words.split_whitespace()).env("SHELL", "sh").env_remove("DEBUGINFOD_URLS");
+        command.args(words.split_whitespace()).env("SHELL", "/bin/sh").env_remove("DEBUGINFOD_URLS");
         command
     }
 

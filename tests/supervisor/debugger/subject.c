@@ -70,10 +70,12 @@ void fragile(void) {
     __cpuid(0, a, b, c, d);
     clock_gettime(CLOCK_MONOTONIC, &now);
     unsigned long tsc = __rdtsc(), flags = __readeflags();
+    signal(SIGTRAP, on_alarm);
     sigfillset(&mask);
     sigprocmask(SIG_BLOCK, &mask, NULL);
     sigprocmask(SIG_BLOCK, NULL, &mask);
-    dprintf(1, "%lu %lx %ld %d %d\n", tsc, flags & 0x100, now.tv_nsec, alarms, sigismember(&mask, SIGTRAP));
+    int keeps_traps = sigismember(&mask, SIGTRAP) && signal(SIGTRAP, SIG_DFL) == on_alarm;
+    dprintf(1, "%lu %lx %ld %d %d\n", tsc, flags & 0x100, now.tv_nsec, alarms, keeps_traps);
 }
 
 void spin(void) {
@@ -106,6 +108,7 @@ int main(int argc, char **argv) {
     if (!strcmp(argv[1], "crash")) crash();
     if (!strcmp(argv[1], "child") && !fork()) crash();
     if (!strcmp(argv[1], "tick")) start(ticker), ticker(NULL);
+    if (!strcmp(argv[1], "often")) while (count < 100000) if (++count % 100 == 0) usleep(1000);
     if (!strcmp(argv[1], "family")) family();
     if (!strcmp(argv[1], "recover")) recover(argv[argc - 1]);
     if (!strcmp(argv[1], "compute")) for (sleep(1);;) count++; // computes

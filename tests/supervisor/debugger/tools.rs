@@ -34,6 +34,14 @@ fn a_shell_has_a_copy_of_the_files_before_and_after_a_power_loss() {
     }
 }
 
+#[needs(ptrace)]
+#[test]
+fn the_copy_of_a_sparse_file_is_sparse() {
+    let create = "sh -c 'cd {data}; truncate -s 1G big; echo end >> big'";
+    let subject = Subject::of_script(&format!("run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"{create}\"\n"));
+    assert_in_order(&subject.debug("--shell -- -c", &["tail -c 4 data/big; du -m data/big"]), &["end\n1\t"]);
+}
+
 #[test]
 fn a_shell_also_shows_built_in_servers() {
     let subject = Subject::of_script("cluster servers=1 clients=1\nput c1 key needle\nkill s1\n");

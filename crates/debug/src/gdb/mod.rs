@@ -1,9 +1,11 @@
 //! Serves gdb's remote protocol for a [`Debuggee`], by means of `gdbstub`.
 //!
 //! `socket.rs` accepts the connection. `target.rs` answers questions, `files.rs` serves the node's files, and
-//! `registers.rs` has gdb's layout of registers. `motion.rs` moves the process as gdb has asked.
+//! `registers.rs` has gdb's layout of registers. `motion.rs` moves the process as gdb has asked. `monitor.rs` and
+//! `session.gdb` add commands.
 
 mod files;
+mod monitor;
 mod motion;
 mod registers;
 mod socket;
@@ -11,7 +13,7 @@ mod target;
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
@@ -30,14 +32,6 @@ use crate::gdb::target::GdbTarget;
 use crate::mapped_files::ExportedCode;
 
 const PACKET_BYTES: usize = 1 << 16;
-/// gdb loads its support for Go, Python and C++ only for local files.
-const SETTINGS: [&str; 5] = [
-    "set sysroot /",
-    "set may-call-functions off",
-    "set remotetimeout 600",
-    "set print symbol-loading off",
-    "set print thread-events off",
-];
 
 /// Runs gdb with these further arguments, until it exits.
 pub fn run_gdb(debuggee: &mut Debuggee, program: &OsStr, arguments: &[OsString]) -> io::Result<Verdict> {
@@ -49,9 +43,9 @@ pub fn run_gdb(debuggee: &mut Debuggee, program: &OsStr, arguments: &[OsString])
     let socket = PrivateSocket::bind(path.as_ref())?;
     let mut command = Command::new(program);
     command.arg("-q").arg(&code.executable);
-    for setting in SETTINGS {
-        command.args(["-iex", setting]);
-    }
+    let settings = setup.scratch.join("session.gdb");
+    fs::write(&settings, include_str!("session.gdb"))?;
+    command.arg("-ix").arg(settings);
     command.arg("-iex").arg(search_path_setting(&code)).args(["-ex", &format!("target remote {path}")]).args(arguments);
     let mut gdb = TerminalChild::spawn(&mut command, &setup.interruption)?;
     let served = serve(debuggee, socket, &mut || gdb.has_exited());

@@ -14,13 +14,15 @@ use gdbstub::target::ext::base::reverse_exec::{
 use gdbstub::target::ext::breakpoints::WatchKind;
 use nix::libc;
 use splitbrain_container::debug_link::{DebugStopCause, ProcessFault, StopPlan};
-use splitbrain_host::features::HostFeature;
 
 use crate::gdb::registers::register;
 use crate::gdb::target::{GdbTarget, Motion, extensions, gdb_tid};
 use crate::mapped_files::regions;
 use crate::reverse::Rewinder;
 use crate::survey::describe_fault;
+
+/// The code at which the dynamic loader announces libraries: `nop`, `ret`, or `endbr64` and `ret`.
+const LOADER_HOOKS: [&[u8]; 3] = [&[0x90], &[0xc3], &[0xf3, 0x0f, 0x1e, 0xfa, 0xc3]];
 
 type Reason = MultiThreadStopReason<u64>;
 
@@ -36,7 +38,7 @@ impl GdbTarget<'_> {
             Motion::ReverseContinue => self.move_backwards(None, is_interrupted)?,
             Motion::ReverseStep(tid) => self.move_backwards(Some(tid), is_interrupted)?,
         };
-        if !matches!(reason, Reason::Terminated(_)) {
+        if !matches!(reason, Reason::Terminated(_) | Reason::Exited(_)) {
             self.threads = self.debuggee.threads()?;
         }
         if self.debuggee.position.moment.incarnation != incarnation {
@@ -52,21 +54,21 @@ impl GdbTarget<'_> {
         }
         if !self.debuggee.has_fixed_addresses {
             self.explain("the process has ended; for one after a restart, use --at");
-            return Ok(Reason::Terminated(Signal::SIGKILL));
+            return Ok(match self.debuggee.stop.cause {
+                DebugStopCause::Fault(ProcessFault::Signal(number)) => Reason::Terminated(gdb_signal(number)),
+                DebugStopCause::Fault(ProcessFault::Exit(code)) => Reason::Exited(code),
+                _ => Reason::Terminated(Signal::SIGKILL),
+            });
         }
         // If gdb heard of the exit, the user could not go back.
         self.debuggee.go_to(self.debuggee.last_moment)?;
-        self.explain(&format!("the process does not run after this point: {}", self.debuggee.when()));
-        Ok(self.end_of_history(ReplayLogPosition::End))
+        Ok(self.stay(&format!("the process does not run after this point: {}", self.debuggee.when())))
     }
 
     /// Undoes an instruction of `thread`, or without one continues backwards.
     fn move_backwards(&mut self, thread: Option<Tid>, is_interrupted: &dyn Fn() -> bool) -> io::Result<Reason> {
-        if !self.debuggee.has_fixed_addresses {
-            return Ok(self.stay(&format!(
-                "going backwards needs the same addresses in each run; {}",
-                HostFeature::FixedAddresses.remedy()
-            )));
+        if let Some(reason) = self.debuggee.rewind_refusal() {
+            return Ok(self.stay(&reason));
         }
         let present = self.debuggee.position.clone();
         let result = match thread {
@@ -86,12 +88,14 @@ impl GdbTarget<'_> {
         for loader in
             regions(self.debuggee)?.iter().filter(|it| it.name.contains("/ld-linux") || it.name.contains("/ld-2."))
         {
-            plan.breakpoints.retain(|address, _| !loader.addresses.contains(address));
+            plan.breakpoints.retain(|address, code| {
+                !loader.addresses.contains(address) || !LOADER_HOOKS.iter().any(|hook| code.starts_with(hook))
+            });
         }
         let hit = Rewinder { debuggee: self.debuggee, is_interrupted }.reverse_continue(&plan)?;
         Ok(match hit {
             Some(stop) => self.reason_for(&stop.cause),
-            None => self.end_of_history(ReplayLogPosition::Begin),
+            None => Reason::ReplayLog { tid: Some(gdb_tid(self.debuggee.stop.thread)), pos: ReplayLogPosition::Begin },
         })
     }
 
@@ -141,10 +145,6 @@ impl GdbTarget<'_> {
     fn stay(&self, reason: &str) -> Reason {
         self.explain(reason);
         Reason::SignalWithThread { tid: gdb_tid(self.debuggee.stop.thread), signal: Signal::SIGZERO }
-    }
-
-    fn end_of_history(&self, pos: ReplayLogPosition) -> Reason {
-        Reason::ReplayLog { tid: Some(gdb_tid(self.debuggee.stop.thread)), pos }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 
 use gdbstub::common::Tid;
 use gdbstub::target::ext::auxv::AuxvOps;
@@ -13,13 +14,12 @@ use gdbstub::target::ext::breakpoints::{
 };
 use gdbstub::target::ext::exec_file::ExecFileOps;
 use gdbstub::target::ext::host_io::HostIoOps;
-use gdbstub::target::ext::monitor_cmd::{ConsoleOutput, MonitorCmd, MonitorCmdOps, outputln};
+use gdbstub::target::ext::monitor_cmd::MonitorCmdOps;
 use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOps};
 use gdbstub::target::{Target, TargetError, TargetResult};
 use splitbrain_container::debug_link::{MAX_WATCHED_WORDS, StopPlan, StoppedThread, watched_words};
 use splitbrain_host::features::HostFeature;
 use splitbrain_host::platform::platform;
-use splitbrain_process::last_lines;
 
 use crate::debuggee::Debuggee;
 use crate::gdb::registers::{LinuxAmd64, RegisterPacket};
@@ -81,6 +81,20 @@ impl<'a> GdbTarget<'a> {
         self.explain(reason);
         Err(TargetError::NonFatal)
     }
+}
+
+/// Returns why these ranges cannot be watched, if that is so.
+pub fn watch_refusal(ranges: &[Range<u64>]) -> Option<String> {
+    if let Some(why) = HostFeature::Breakpoints.refusal(&platform().own_program()) {
+        return Some(format!("watchpoints need debug registers, but {why}"));
+    }
+    if ranges.iter().any(|range| range.end > END_OF_USER_SPACE) {
+        return Some("the watched address is outside of the process".to_owned());
+    }
+    watched_words(ranges).nth(MAX_WATCHED_WORDS)?;
+    Some(format!(
+        "at most {MAX_WATCHED_WORDS} aligned words of 8 bytes can be watched; choose one field, with `watch -l`"
+    ))
 }
 
 pub fn gdb_tid(id: i32) -> Tid {
@@ -190,16 +204,10 @@ impl HwWatchpoint for GdbTarget<'_> {
         if kind != WatchKind::Write {
             return self.refuse("only changes can be watched; use `watch`");
         }
-        if let Some(why) = HostFeature::Breakpoints.refusal(&platform().own_program()) {
-            return self.refuse(&format!("watchpoints need debug registers, but {why}"));
-        }
-        if address.saturating_add(length) > END_OF_USER_SPACE {
-            return self.refuse("the watched address is outside of the process");
-        }
-        self.plan.watched.push(address..address + length);
-        if watched_words(&self.plan.watched).nth(MAX_WATCHED_WORDS).is_some() {
+        self.plan.watched.push(address..address.saturating_add(length));
+        if let Some(reason) = watch_refusal(&self.plan.watched) {
             self.plan.watched.pop();
-            return self.refuse(&format!("all watchpoints together can cover {MAX_WATCHED_WORDS} aligned words of 8 bytes; use `watch -l` on one field"));
+            return self.refuse(&reason);
         }
         Ok(true)
     }
@@ -211,24 +219,5 @@ impl HwWatchpoint for GdbTarget<'_> {
             self.plan.watched.remove(index);
         }
         Ok(true)
-    }
-}
-
-impl MonitorCmd for GdbTarget<'_> {
-    fn handle_monitor_cmd(&mut self, command: &[u8], mut out: ConsoleOutput<'_>) -> io::Result<()> {
-        let Debuggee { setup, process, .. } = &*self.debuggee;
-        match command {
-            b"when" => outputln!(out, "{}", self.debuggee.when()),
-            b"log" => outputln!(
-                out,
-                "{}",
-                last_lines(&setup.nodes().join(process.node.to_string()).join("log"), 0).join("\n")
-            ),
-            _ => outputln!(
-                out,
-                "monitor when: the virtual time and the script line\nmonitor log: the end of the node's log"
-            ),
-        }
-        Ok(())
     }
 }

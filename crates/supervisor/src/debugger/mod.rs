@@ -20,7 +20,7 @@ mod watching;
 use std::os::fd::RawFd;
 use std::{fs, io};
 
-use splitbrain_container::debug_link::{DebugReport, DebugStopCause, Moment, ProcessFault, ProcessImage};
+use splitbrain_container::debug_link::{DebugReport, DebugStopCause, NodeMoment, ProcessFault, ProcessImage};
 use splitbrain_core::wire::supervisor::crash_signal;
 
 use crate::action::Resume;
@@ -68,7 +68,7 @@ impl Supervisor {
     /// Lets the debugger look at the node as it stays until its next step.
     pub fn debug_end_of_step(&mut self) {
         let Some(debugger) = &mut self.debugger else { return };
-        debugger.moment.index = Moment::END_OF_STEP;
+        debugger.moment.index = NodeMoment::END_OF_STEP;
         debugger.has_run_code = false;
         let last_thread = debugger.last_thread.filter(|tid| self.tasks.thread(*tid).is_some());
         match (&self.end, last_thread) {

@@ -18,7 +18,7 @@ use crate::ids::{Tid, VirtualPid};
 use crate::instructions::{INT3, SYSCALL};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::tracing::{Resumption, Signal, Until, WaitStatus, blocked_signals, is_in_syscall};
+use crate::tracing::{Resumption, Signal, Until, WaitStatus, blocked_signals, is_in_syscall, pending_signals};
 
 const PUSHF: u8 = 0x9c;
 const TRAP_FLAG: u64 = 1 << 8;
@@ -48,7 +48,7 @@ impl Supervisor {
         let address = registers.0.rip;
         let until = if wanted.until == Until::Instruction { wanted.until } else { Until::Syscall };
         if wanted.signal != Signal::NONE {
-            return self.run_code(tid, address, Resumption { until, ..wanted });
+            return self.run_code(tid, &registers, Resumption { until, ..wanted });
         }
         let is_rewound = self.tasks[tid]
             .interrupted
@@ -61,7 +61,7 @@ impl Supervisor {
             self.debugger_mut().has_run_code = true;
             // A single step over `syscall` would leave the trap flag in r11.
             if self.tasks.process_of(tid).memory.peek_bytes(address, SYSCALL.len()) != SYSCALL {
-                return self.run_code(tid, address, until.into());
+                return self.run_code(tid, &registers, until.into());
             }
         }
         self.run_to_ptrace_stop(tid, until.into()).map(Some)
@@ -115,47 +115,55 @@ impl Supervisor {
         code.is_some_and(|code| self.read_without_breakpoints(tid, address, code.len()) == *code)
     }
 
-    /// Runs the program's own code from an address, with the traps of the plan.
-    fn run_code(&mut self, tid: Tid, address: Address, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
-        let (pid, plan) = (self.tasks[tid].pid, &self.debugger().plan);
+    /// Runs the program's own code, with the traps of the plan.
+    fn run_code(&mut self, tid: Tid, before: &Registers, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
+        let address = before.0.rip;
+        let plan = &self.debugger().plan;
         let is_stepping = wanted.until == Until::Instruction
+            // A handler runs with a new signal mask.
+            || wanted.signal != Signal::NONE
             || plan.breakpoints.contains_key(&address)
             || plan.step.as_ref().is_some_and(|(thread, _)| *thread == self.tasks[tid].virtual_tid.0);
-        let watch = WatchRegisters::set(tid, &plan.watched)?;
+        let watch = WatchRegisters::set(tid, &plan.watched, if is_stepping { None } else { plan.guessed_breakpoint })?;
         let replaced = if is_stepping { Vec::new() } else { self.insert_breakpoints(tid) };
-        let mask = blocked_signals(tid);
+        let mask = if wanted.signal == Signal::NONE && wanted.until != Until::Instruction {
+            unblock_traps(tid, before)?
+        } else {
+            None
+        };
         let until = if is_stepping { Until::Instruction } else { wanted.until };
         let status = self.run_to_ptrace_stop(tid, Resumption { until, ..wanted })?;
         let Ok(mut registers) = Registers::of(tid) else { return Ok(Some(status)) };
-        for (address, byte) in &replaced {
-            // A JIT compiler may have replaced the code.
-            if self.tasks[pid].memory.peek(*address) == Some(INT3) {
-                self.tasks[pid].memory.poke(*address, byte);
-            }
-        }
+        self.remove_breakpoints(tid, &replaced);
         let has_hit_spin = watch.clear()?;
         if !is_stepping || registers.0.rip != address {
             self.debugger_mut().arrivals.remove(&tid);
         }
-        if status != WaitStatus::Stopped(tid, Signal::SIGTRAP) || wanted.until == Until::Instruction {
-            return Ok(Some(status));
+        let is_trap = status == WaitStatus::Stopped(tid, Signal::SIGTRAP);
+        let is_ours = is_trap
+            && wanted.until != Until::Instruction
+            && match ptrace::getsiginfo(tid.as_pid())?.si_code {
+                libc::SI_KERNEL if replaced.iter().any(|(address, _)| address + 1 == registers.0.rip) => {
+                    registers.0.rip -= 1;
+                    registers.store(tid)?;
+                    true
+                }
+                libc::TRAP_TRACE => is_stepping && !has_hit_spin,
+                libc::TRAP_HWBKPT => !has_hit_spin,
+                // The kernel reports the entry into a signal handler like this.
+                libc::SIGTRAP => is_stepping,
+                _ => false,
+            };
+        if is_ours && is_stepping {
+            self.hide_pushed_trap_flag(tid, address, &registers);
         }
-        match ptrace::getsiginfo(tid.as_pid())?.si_code {
-            libc::SI_KERNEL if replaced.iter().any(|(address, _)| address + 1 == registers.0.rip) => {
-                registers.0.rip -= 1;
-                registers.store(tid)?;
-            }
-            libc::TRAP_TRACE if is_stepping && !has_hit_spin => self.hide_pushed_trap_flag(tid, address, &registers),
-            libc::TRAP_HWBKPT if !has_hit_spin => {}
-            // The kernel reports the entry into a signal handler like this.
-            libc::SIGTRAP if is_stepping => {}
-            _ => return Ok(Some(status)),
+        // Any other trap unblocks its signal also without a debugger.
+        if let Some(mask) = mask
+            && (is_ours || !is_trap)
+        {
+            set_sigmask(tid.as_pid(), mask)?;
         }
-        // The kernel unblocks the signal of a trap.
-        if Signal::SIGTRAP.is_in(mask) {
-            set_sigmask(tid.as_pid(), blocked_signals(tid) | mask)?;
-        }
-        Ok(None)
+        Ok((!is_ours).then_some(status))
     }
 
     /// Returns the bytes that the breakpoints have replaced.
@@ -165,6 +173,7 @@ impl Supervisor {
         // In ascending order, no breakpoint changes the code of one that follows.
         for &address in self.debugger().plan.breakpoints.keys() {
             if self.is_active_breakpoint(tid, address)
+                && self.debugger().plan.guessed_breakpoint != Some(address)
                 && let Some(byte) = memory.peek::<u8>(address).filter(|byte| *byte != INT3)
             {
                 memory.poke(address, &INT3);
@@ -172,6 +181,16 @@ impl Supervisor {
             }
         }
         replaced
+    }
+
+    fn remove_breakpoints(&self, tid: Tid, replaced: &[(Address, u8)]) {
+        let memory = &self.tasks.process_of(tid).memory;
+        for (address, byte) in replaced {
+            // A JIT compiler may have replaced the code.
+            if memory.peek(*address) == Some(INT3) {
+                memory.poke(*address, byte);
+            }
+        }
     }
 
     /// A later `popf` would turn single steps on again, as when Go preempts a goroutine.
@@ -184,4 +203,16 @@ impl Supervisor {
             memory.poke(after.rsp, &(flags & !TRAP_FLAG));
         }
     }
+}
+
+/// If `SIGTRAP` is blocked at a trap, the kernel unblocks it and removes its handler. Returns the mask to restore before
+/// the program's next syscall could show it.
+fn unblock_traps(tid: Tid, registers: &Registers) -> io::Result<Option<u64>> {
+    let mask = blocked_signals(tid);
+    // An interrupted `epoll_pwait` keeps its temporary mask until the signal is delivered.
+    if !Signal::SIGTRAP.is_in(mask) || registers.was_interrupted() && pending_signals(tid) != 0 {
+        return Ok(None);
+    }
+    set_sigmask(tid.as_pid(), mask & !(1 << (libc::SIGTRAP - 1)))?;
+    Ok(Some(mask))
 }

@@ -3,16 +3,17 @@
 use std::fs;
 use std::path::Path;
 
-use splitbrain_container::RawPath;
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, DebugStopCause, StoppedThread};
+use splitbrain_container::{NamedFrame, RawPath};
 use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
-use crate::code::file::CodeFiles;
+use crate::code::unwind::{FrameRegisters, Unwinder};
 use crate::ids::Tid;
 use crate::instructions::length_of_last_instruction;
 use crate::machine::paths::LastLink;
 use crate::maps::{code_mappings, mappings_in};
+use crate::stacks::frames::named_frames;
 use crate::state::Supervisor;
 
 /// When a panic has become an exit code, its stack is gone. In these functions it is still there.
@@ -56,6 +57,7 @@ impl Supervisor {
                 DebugRequest::InstructionBefore(end) => {
                     DebugReport::Addresses(Vec::from_iter(self.instruction_before(tid(), end)))
                 }
+                DebugRequest::Writer => DebugReport::Frames(self.frames_of_writer(tid())),
                 DebugRequest::PanicFunctions => DebugReport::Addresses(self.panic_functions(tid())),
             };
             self.debugger().send(&report);
@@ -69,12 +71,12 @@ impl Supervisor {
     }
 
     fn stopped_thread(&self, tid: Tid) -> Option<StoppedThread> {
-        let name = fs::read_to_string(format!("/proc/{tid}/comm")).unwrap_or_default();
+        let name = fs::read(format!("/proc/{tid}/comm")).unwrap_or_default();
         let mut float_registers = vector_registers(tid.as_pid()).ok()?;
         float_registers.truncate(size_of::<nix::libc::user_fpregs_struct>());
         Some(StoppedThread {
             id: self.tasks[tid].virtual_tid.0,
-            description: format!("{} {}", name.trim_end(), self.describe_thread(tid)),
+            description: format!("{} {}", String::from_utf8_lossy(&name).trim_end(), self.describe_thread(tid)),
             registers: self.registers_of(tid)?.to_words(),
             float_registers,
         })
@@ -107,8 +109,15 @@ impl Supervisor {
         )
     }
 
+    fn frames_of_writer(&self, tid: Tid) -> Vec<NamedFrame> {
+        let Some(registers) = self.registers_of(tid) else { return Vec::new() };
+        let frame = FrameRegisters { rip: registers.0.rip.saturating_sub(1), ..FrameRegisters::of(&registers) };
+        let mut files = self.debugger().code.borrow_mut();
+        named_frames(&Unwinder::new(self.tasks[tid].pid, &self.tasks.process_of(tid).memory, &mut files).unwind(frame))
+    }
+
     fn panic_functions(&self, tid: Tid) -> Vec<Address> {
-        let (mut files, mut addresses) = (CodeFiles::default(), Vec::new());
+        let (mut files, mut addresses) = (self.debugger().code.borrow_mut(), Vec::new());
         for mapping in code_mappings(self.tasks[tid].pid) {
             let Some(file) = files.of(&mapping) else { continue };
             for function in &file.functions {

@@ -1,20 +1,22 @@
 //! What a supervisor keeps for `master debug`.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
 
 use rustix::net::{RecvFlags, recv};
 use splitbrain_container::RawPath;
 use splitbrain_container::debug_link::{
-    DebugReport, DebugRequest, Moment, ProcessImage, StopPlan, receive_message, send_message,
+    DebugReport, DebugRequest, NodeMoment, ProcessImage, StopPlan, receive_message, send_message,
 };
 
 use crate::abi::Address;
+use crate::code::file::CodeFiles;
 use crate::ids::{Tid, VirtualPid};
 
 pub struct Debugger {
     link: UnixStream,
-    pub moment: Moment,
+    pub moment: NodeMoment,
     /// The thread that runs since that moment, and whether it has left the kernel.
     pub(super) last_thread: Option<Tid>,
     pub(super) has_run_code: bool,
@@ -23,6 +25,7 @@ pub struct Debugger {
     /// See [`DebugRequest::Attach`].
     pub(super) wanted: Option<(RawPath, Option<i32>)>,
     pub(super) debugged: Option<VirtualPid>,
+    pub(super) code: RefCell<CodeFiles>,
     pub(super) plan: StopPlan,
     /// The last content of each watched range.
     pub(super) values: Vec<Vec<u8>>,
@@ -34,20 +37,21 @@ impl Debugger {
     pub(super) fn new(link: UnixStream, incarnation: u64) -> Self {
         Self {
             link,
-            moment: Moment { incarnation, ..Moment::default() },
+            moment: NodeMoment { incarnation, ..NodeMoment::default() },
             last_thread: None,
             has_run_code: false,
             images: BTreeMap::new(),
             wanted: None,
             debugged: None,
             plan: StopPlan::default(),
+            code: RefCell::default(),
             values: Vec::new(),
             arrivals: BTreeMap::new(),
         }
     }
 
     pub fn begin_step(&mut self, step: u64) {
-        self.moment = Moment { step, index: 0, ..self.moment };
+        self.moment = NodeMoment { step, index: 0, ..self.moment };
     }
 
     pub(super) fn begin_moment(&mut self, tid: Tid) {

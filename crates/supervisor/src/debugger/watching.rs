@@ -26,11 +26,18 @@ pub struct WatchRegisters {
 }
 
 impl WatchRegisters {
-    pub fn set(tid: Tid, watched: &[Range<Address>]) -> io::Result<Self> {
+    pub fn set(tid: Tid, watched: &[Range<Address>], breakpoint: Option<Address>) -> io::Result<Self> {
         // Some sandboxes have no debug registers.
         let control_of_spin = debug_registers::read(tid, CONTROL).unwrap_or(0);
         let mut control = control_of_spin;
-        let free = BY_PREFERENCE.into_iter().filter(|register| control_of_spin & enable_bit(*register) == 0);
+        let mut free = BY_PREFERENCE.into_iter().filter(|register| control_of_spin & enable_bit(*register) == 0);
+        // Without it, the debugger falls back on single steps.
+        if let Some(address) = breakpoint
+            && let Some(register) = free.next()
+            && debug_registers::write(tid, register, address).is_ok()
+        {
+            control |= enable_bit(register);
+        }
         for (register, word) in free.zip(watched_words(watched)) {
             debug_registers::write(tid, register, word)?;
             control |= enable_bit(register) | WRITES_TO_WORD << (16 + 4 * register);

@@ -12,7 +12,7 @@
 //!
 //! Deliberately missing: the frames of interpreted code, and tasks of async runtimes that are not running.
 
-mod frames;
+pub mod frames;
 mod refusals;
 mod saving;
 pub mod state;

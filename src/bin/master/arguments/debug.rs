@@ -23,7 +23,7 @@ See `master help manual debugging`.")]
 pub struct DebugArguments {
     /// Script to run. It runs several times.
     pub script: PathBuf,
-    /// Node to look at [default: the one that has crashed, or that the failing command names, or the first server].
+    /// Node to look at [default: the one that has crashed, or the server in the failing command, or the first server].
     pub node: Option<String>,
     /// Stop at this virtual time (such as 2.5s), before this line of the script (such as 8), or at the `start` of the
     /// process [default: at the first failure].
