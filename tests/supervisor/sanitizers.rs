@@ -128,3 +128,24 @@ fn a_race_in_go_is_a_warning() {
     let parts = ["Go race detector: data race", "racy.go:8 in main.nextTerm"];
     Program::build("go build -race -o p racy.go").check("", script, 0, &parts);
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_report_that_the_failure_quotes_is_not_repeated() {
+    let program = Program::build(r"printf 'WARNING: DATA RACE\nRead at 0x1\n==================\n' > report");
+    let script = "run \"sh -c 'cat report; sleep 9'\" network=ip\ncluster servers=1\n\
+                  expect output s1 contains done within 1s";
+    let output = program.check("", script, 1, &["s1 logged a report of Go race detector"]);
+    assert_eq!(output.matches("Read at 0x1").count(), 1, "{output}");
+}
+
+#[needs(gcc, ptrace)]
+#[test]
+fn a_program_that_is_overwritten_is_read_again() {
+    let program = Program::build(
+        "gcc -w -pthread -fsanitize=address -o p sanitized.c && \
+         gcc -w -pthread -fsanitize=address -o q sanitized.c options.c",
+    );
+    let script = format!("{IDLE}exec s1 \"./p none\"\nexec s1 \"cp q p\"\n! exec s1 \"./p none\"");
+    program.check("", &script, 0, &["asks for leak detection"]);
+}

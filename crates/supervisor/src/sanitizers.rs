@@ -4,15 +4,16 @@
 //! reads its options from `/proc/self/environ` with a syscall of its own. Only that syscall gets another file, so no
 //! program sees a change in its environment.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use memchr::memmem;
-use object::{Object as _, ObjectSection as _};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_logs::scan_for_sanitizer_reports;
 
+use crate::code::sections::read_section;
 use crate::ids::Tid;
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::maps::mapping_at;
@@ -30,6 +31,16 @@ const NO_LEAK_CHECK: &str = "a program asks for leak detection, which does not w
 pub struct NodeSanitizers {
     known: BTreeSet<String>,
     pub unreported: Vec<Gap>,
+    /// By device, inode and time of the last change.
+    files: BTreeMap<(u64, u64, [i64; 2]), SanitizerStrings>,
+}
+
+/// What the string literals of an ELF file reveal.
+#[derive(Clone, Copy)]
+struct SanitizerStrings {
+    has_leak_check: bool,
+    has_asan_options: bool,
+    wants_leak_check: Option<bool>,
 }
 
 impl NodeSanitizers {
@@ -52,16 +63,18 @@ impl NodeSanitizers {
     /// Returns a substitute for [`OWN_ENVIRONMENT`] if `open` comes from a runtime that would check for leaks by
     /// default. The user's own choice stays in force.
     pub fn environment_without_leak_check(&mut self, tid: Tid, open: &Registers) -> Option<VirtualFile> {
-        let runtime = constants_of(&mapping_at(tid.as_pid(), open.0.rip)?.path?)?;
-        memmem::find(&runtime, b"LeakSanitizer has encountered")?;
+        let runtime = self.strings_of(&mapping_at(tid.as_pid(), open.0.rip)?.path?)?;
+        if !runtime.has_leak_check {
+            return None;
+        }
         let environment = fs::read(format!("/proc/{tid}/environ")).ok()?;
         let [asan, lsan] = [b"ASAN_OPTIONS=", b"LSAN_OPTIONS="].map(|name| {
             environment.split(|byte| *byte == 0).find_map(|variable| variable.strip_prefix(name)).unwrap_or_default()
         });
         // With `-fsanitize=leak`, the runtime has no other purpose.
-        let is_leak_only = memmem::find(&runtime, b"ASAN_OPTIONS").is_none();
+        let is_leak_only = !runtime.has_asan_options;
         // The executable has the text that its `__asan_default_options` returns.
-        let built_in = || wants_leak_check(&constants_of(&format!("/proc/{tid}/exe"))?);
+        let built_in = || self.strings_of(&format!("/proc/{tid}/exe"))?.wants_leak_check;
         let of_asan = if is_leak_only { Some(true) } else { wants_leak_check(asan) };
         if let Some(is_wanted) = wants_leak_check(lsan).or(of_asan).or_else(built_in) {
             if is_wanted {
@@ -72,6 +85,19 @@ impl NodeSanitizers {
         // The runtime takes the first variable of a name.
         let text = [b"LSAN_OPTIONS=detect_leaks=0:", lsan, b"\0", &environment].concat();
         Some(VirtualFile { path: OWN_ENVIRONMENT.to_owned(), content: Content::Text(text) })
+    }
+
+    fn strings_of(&mut self, path: &str) -> Option<SanitizerStrings> {
+        let file = fs::metadata(path).ok()?;
+        let key = (file.dev(), file.ino(), [file.ctime(), file.ctime_nsec()]);
+        Some(*self.files.entry(key).or_insert_with(|| {
+            let strings = read_section(path, ".rodata").unwrap_or_default();
+            SanitizerStrings {
+                has_leak_check: memmem::find(&strings, b"LeakSanitizer has encountered").is_some(),
+                has_asan_options: memmem::find(&strings, b"ASAN_OPTIONS").is_some(),
+                wants_leak_check: wants_leak_check(&strings),
+            }
+        }))
     }
 }
 
@@ -87,10 +113,4 @@ fn wants_leak_check(options: &[u8]) -> Option<bool> {
         // The values are 1, `yes` and `true`, or 0, `no` and `false`.
         Some(b"1yt".contains(first))
     })
-}
-
-/// Reads the section of an ELF file that has its string literals.
-fn constants_of(path: &str) -> Option<Vec<u8>> {
-    let file = fs::read(path).ok()?;
-    Some(object::File::parse(file.as_slice()).ok()?.section_by_name(".rodata")?.data().ok()?.to_vec())
 }

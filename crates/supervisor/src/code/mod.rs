@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `file.rs`, `go_functions.rs` | the functions of an ELF file |
 //! | `symbols.rs` | looks up a single symbol, without indexing the file |
+//! | `sections.rs` | reads a single section |
 //! | `debug_info.rs`, `go_lines.rs` | source lines and inlined calls |
 //! | `unwind.rs` | finds the callers of a frame |
 
@@ -11,5 +12,6 @@ pub mod debug_info;
 pub mod file;
 mod go_functions;
 mod go_lines;
+pub mod sections;
 pub mod symbols;
 pub mod unwind;

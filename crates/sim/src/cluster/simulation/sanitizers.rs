@@ -87,7 +87,10 @@ impl Sanitizers {
         for known in new.into_iter().take(MAX_HEADS) {
             known.told = Told::Head;
             lines.push(format!("  {}", known.headline()));
-            lines.extend(known.report.head.iter().map(|line| format!("    {line}")));
+            // The failure may quote the output that has the report.
+            if !known.report.head.iter().all(|line| failure.contains(line.trim())) {
+                lines.extend(known.report.head.iter().map(|line| format!("    {line}")));
+            }
         }
         lines.join("\n")
     }

@@ -94,10 +94,7 @@ impl Experiment {
 
     /// Warns of the reports of sanitizers that no failure has shown.
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
-        let mut gaps = self.cluster.conduct.sanitizers.take_gaps();
-        for gap in &mut gaps {
-            gap.message = self.settings.services.in_message(&gap.message);
-        }
+        let gaps = self.cluster.conduct.sanitizers.take_gaps();
         self.report_gaps(gaps)
     }
 

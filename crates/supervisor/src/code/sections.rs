@@ -1,0 +1,36 @@
+//! Reads one section of an ELF file, and of the rest only the headers.
+
+use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom};
+
+use object::elf::FileHeader64;
+use object::read::elf::{FileHeader as _, SectionHeader as _};
+use object::{LittleEndian, ReadCache, ReadCacheOps};
+
+pub fn read_section(path: &str, name: &str) -> Option<Vec<u8>> {
+    let file = &ReadCache::new(SeekableFile(File::open(path).ok()?));
+    let sections = FileHeader64::<LittleEndian>::parse(file).ok()?.sections(LittleEndian, file).ok()?;
+    let (_, section) = sections.section_by_name(LittleEndian, name.as_bytes())?;
+    Some(section.data(LittleEndian, file).ok()?.to_vec())
+}
+
+/// `object` is built without `std`, so it does not know [`File`].
+struct SeekableFile(File);
+
+impl ReadCacheOps for SeekableFile {
+    fn len(&mut self) -> Result<u64, ()> {
+        self.0.seek(SeekFrom::End(0)).map_err(drop)
+    }
+
+    fn seek(&mut self, offset: u64) -> Result<u64, ()> {
+        self.0.seek(SeekFrom::Start(offset)).map_err(drop)
+    }
+
+    fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ()> {
+        self.0.read(buffer).map_err(drop)
+    }
+
+    fn read_exact(&mut self, buffer: &mut [u8]) -> Result<(), ()> {
+        self.0.read_exact(buffer).map_err(drop)
+    }
+}
