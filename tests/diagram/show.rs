@@ -55,6 +55,12 @@ fn a_request_of_a_workload_is_found_by_its_values() {
     assert!(why("write 1 2").contains("no operation matches `write 1 2`"));
 }
 
+#[test]
+fn a_run_without_operations_has_none_to_suggest() {
+    let output = shown("cluster servers=1\n", &["--around", "put"]);
+    assert!(output.contains("the run has no client operations"), "{output}");
+}
+
 /// A lost message has not led to the answer, but it usually explains a wrong one.
 #[test]
 fn a_lost_update_is_named() {

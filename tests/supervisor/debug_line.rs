@@ -43,11 +43,13 @@ fn a_failure_names_the_script_and_the_options_that_repeat_it() {
 
 #[needs(ptrace)]
 #[test]
-fn there_is_no_line_without_a_failure_or_without_a_supervisor() {
+fn there_is_no_line_without_a_failure_or_without_a_supervised_program() {
     for (arguments, script) in [
         ("-v", START),
         ("--deny-warnings", &format!("{START}resume s1")),
         ("", "cluster servers=1 clients=1\nexpect get c1 a == 1"),
+        ("", "run \"./missing\" network=ip\ncluster servers=1"),
+        ("", "run \"./missing\"\nnodes 1"),
         ("--time wall", "run \"false\"\nnodes 1"),
     ] {
         assert_eq!(debugged(arguments, script), [""; 0], "{script}");

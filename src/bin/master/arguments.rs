@@ -41,11 +41,11 @@ pub use test::{Format, TestArguments};
 
 Exit codes:
   0    passed
-  1    an `expect` command or a check failed, a golden file did not match, or
-       --deny-warnings found a warning
+  1    an `expect` command or a check failed, a golden file did not match, a
+       socket program exited unexpectedly, or --deny-warnings found a warning
   2    invalid script or command line; nothing was started
-  3    a node exited unexpectedly or violated the node protocol
-       (see `master help manual node-protocol`)
+  3    a node could not start, or one that uses the node protocol violated it or
+       exited unexpectedly (see `master help manual node-protocol`)
   4    system error: a file or process operation failed, or stdout was closed
   5    undecided: a check lacked evidence (see `master help manual verdicts`),
        the run reached a limit such as --wall-limit, or --strict found an

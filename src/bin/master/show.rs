@@ -479,6 +479,11 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
         diagram.operations.iter().position(is_wrong).or_else(|| diagram.operations.iter().rposition(is_meant))
     };
     find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
+        if diagram.operations.is_empty() {
+            return ToolError::usage(format!(
+                "{option}: no operation matches `{text}`; the run has no client operations"
+            ));
+        }
         let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
         ToolError::usage(format!(
             "{option}: no operation matches `{text}`; the operations include:{}",

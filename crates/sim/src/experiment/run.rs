@@ -9,6 +9,7 @@ use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
 use splitbrain_core::wire::control::Revision;
+use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_core::wording::{NoEffect, RunWarning};
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::{Diagnostic, Nested, Phase, WhenCondition};
@@ -592,7 +593,12 @@ impl Runner {
 
     fn is_debuggable(&self, error: Option<&RunError>) -> bool {
         let cluster = self.cluster();
-        (self.has_findings() || matches!(error, Some(RunError::Node(_) | RunError::Limit(_))))
+        let is_stop_debuggable = match error {
+            Some(RunError::Node(failure)) => !failure.stderr.iter().any(|line| line.starts_with(NOT_STARTED)),
+            Some(RunError::Limit(_)) => true,
+            Some(RunError::System(_) | RunError::Interrupted | RunError::Cancelled) | None => false,
+        };
+        (self.has_findings() || is_stop_debuggable)
             && !cluster.goes_by_wall_clock()
             && cluster.node_names().iter().any(|node| cluster.capabilities(*node).supervisor)
     }
