@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL, Said};
 use crate::support::messages::{assert_output, message};
+use crate::support::text::assert_in_order;
 
 /// A script whose last lines come at 1.25 s.
 const LATE: &str = "joinServer 0\njoinClient 1 0\nwait 1250ms\nput 1 a 1\n";
@@ -21,14 +22,6 @@ fn mixed() -> Folder {
 
 fn test_with(folder: &Folder, (variable, value): (&str, &str), arguments: &[&str]) -> Said {
     folder.said(&folder.command(arguments).env(variable, value).output().unwrap())
-}
-
-#[track_caller]
-fn assert_in_order(text: &str, parts: &[&str]) {
-    let mut rest = text;
-    for part in parts {
-        rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place in\n{text}")).1;
-    }
 }
 
 #[test]

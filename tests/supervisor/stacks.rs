@@ -11,6 +11,7 @@ use test_needs::needs;
 
 use super::setup::{directory_with, stdout_of};
 use crate::support::binary::{Run, kill, master_in, record_of};
+use crate::support::text::assert_in_order;
 use crate::support::waiting::wait_until;
 
 const FAILS: &str = "expect output s1 contains done within 3s";
@@ -48,14 +49,6 @@ fn with_labels(text: &str) -> String {
     PLACE.replace_all(text, label).into_owned()
 }
 
-#[track_caller]
-fn assert_in_order(text: &str, parts: &[&str]) {
-    let mut rest = text;
-    for part in parts {
-        rest = rest.split_once(part).unwrap_or_else(|| panic!("`{part}` is missing from:\n{text}")).1;
-    }
-}
-
 #[needs(cc, ptrace)]
 #[test]
 fn a_crash_shows_its_lines() {
@@ -74,6 +67,53 @@ fn a_crash_shows_its_lines() {
     assert_in_order(&of_command, &["failed: ", "store [store]"]);
     let of_maelstrom = failure(&directory, &[], "run \"./program maelstrom\"\ncluster servers=1\nwait 2s\n");
     assert_in_order(&of_maelstrom, &["error: ", "store [store]"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn the_end_of_a_command_only_explains_its_own_line() {
+    let directory = faulty();
+    for (commands, is_shown) in [
+        ("! exec s1 \"./program null\"\nwait 60s", false),
+        ("! exec s1 \"./program null\"\nexec s1 \"false\"", false),
+        ("! exec s1 \"./program serve\"\nexec s1 \"false\"", false),
+        ("async a = exec s1 \"./program null\"\nwait 60s\nawait a", true),
+        ("exec s1 \"sh -c './program null &'\"\nwait 60s", true),
+    ] {
+        let errors = failure(&directory, &[], &script("serve", &format!("{commands}\n{FAILS}")));
+        assert_eq!(errors.contains("threads:"), is_shown, "{commands}\n{errors}");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn many_crashes_of_commands_displace_neither_the_latest_nor_that_of_a_server() {
+    let directory = faulty();
+    let commands = "! exec s1 \"./program overflow\"\n".repeat(33) + "exec s1 \"./program callback\"";
+    assert_in_order(&failure(&directory, &[], &script("child", &commands)), &["main [callback]", "store [store]"]);
+    assert!(saved(&directory.path().join("out")).matches("stack overflow").count() < 33);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_handled_signal_is_no_crash_if_the_name_is_cut_within_a_character() {
+    let directory = faulty();
+    fs::rename(directory.path().join("program"), directory.path().join("серверсервер")).unwrap();
+    let errors = failure(&directory, &[], &script("handler", FAILS).replace("program", "серверсервер"));
+    assert!(errors.contains("crashed with SIGABRT") && !errors.contains("SIGSEGV"), "{errors}");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn stacks_have_the_names_of_services() {
+    let directory = faulty();
+    let script = "run \"./program serve\" port=80\ncluster service=web servers=1\n\
+                  run \"./program serve\" port=81\ncluster service=db servers=1\n";
+    let errors = failure(&directory, &[], script);
+    assert!(errors.contains("db1 thread") && !errors.contains("web1 thread"), "{errors}");
+    let command = errors.lines().find_map(|line| line.strip_prefix("stacks: ")).unwrap();
+    let printed = stdout_of(&Command::new("sh").args(["-c", command]).current_dir(&directory).output().unwrap());
+    assert_eq!(printed.matches("# db1 (s2)").count(), 1, "{printed}");
 }
 
 #[needs(cc, ptrace)]
@@ -112,7 +152,7 @@ fn the_stacks_of_an_idle_server_are_only_saved() {
     let directory = faulty();
     let record = directory.path().join("out");
     let errors = failure(&directory, &[], &script("serve", &format!("{FAILS}\n{FAILS}")));
-    assert!(!errors.contains("threads:") && errors.contains("stacks: cat out/nodes/*/stacks"), "{errors}");
+    assert!(!errors.contains("threads:") && errors.contains("stacks: cat out/nodes/s[0-9]/stacks"), "{errors}");
     assert_in_order(&saved(&record), &["# s1 at 3.0", "waits in accept for fd 3 (TCP port 80)", "serve [serve]"]);
     assert_eq!(saved(&record).matches("# s1").count(), 1);
     failure(&directory, &[], &script("sleep", &format!("clock s1 rate 2\n{FAILS}")));
@@ -173,7 +213,10 @@ fn a_refused_syscall_is_named_unless_the_program_has_carried_on() {
 #[test]
 fn a_rust_thread_that_waits_for_a_lock_is_shown() {
     let directory = directory_with(&["rustc", "-g"], "stacks/locks.rs");
-    assert_in_order(&failure(&directory, &[], &script("", FAILS)), &["Mutex", "locks::main [again]"]);
+    assert_in_order(
+        &failure(&directory, &[], &script("", FAILS)),
+        &["waits for a lock", "Mutex", "locks::main [again]"],
+    );
 }
 
 #[needs(go, ptrace)]

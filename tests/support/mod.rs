@@ -11,4 +11,5 @@ pub mod messages;
 pub mod ports;
 pub mod pseudo_terminal;
 pub mod python;
+pub mod text;
 pub mod waiting;

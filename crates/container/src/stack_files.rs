@@ -13,7 +13,11 @@ use crate::config::RawPath;
 
 const LIVE: &str = "stacks.live";
 const UNFINISHED: &str = "stacks.unfinished";
-const ENDED: &str = "stacks.ended";
+/// The older and the newer ends of processes. Those of commands are apart, so that they cannot displace a server's.
+const ENDED: [&str; 2] = ["stacks.ended.old", "stacks.ended"];
+const ENDED_COMMANDS: [&str; 2] = ["stacks.commands.old", "stacks.commands"];
+/// At this size the newer file replaces the older one.
+const ROTATION_BYTES: u64 = 256 << 10;
 /// How much of a file the master reads.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
@@ -35,6 +39,8 @@ pub struct ThreadStack {
     pub deadline: Option<Time>,
     /// When its process ended, if it has.
     pub ended: Option<Time>,
+    /// The id of the script's command as part of which it ended, if any.
+    pub command: Option<u64>,
     /// Why it may explain a failure.
     pub suspicion: Suspicion,
     /// Innermost first.
@@ -82,12 +88,17 @@ impl StackFiles {
         fs::rename(self.directory.join(UNFINISHED), self.directory.join(LIVE))
     }
 
-    /// Adds the threads of a process that is about to end.
+    /// Adds the threads of a process that is about to end. The oldest ones make room.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn append_ended(&self, threads: &[ThreadStack]) -> io::Result<()> {
-        File::options().create(true).append(true).open(self.directory.join(ENDED))?.write_all(&lines_of(threads)?)
+        let names = if threads.iter().any(|thread| thread.command.is_some()) { ENDED_COMMANDS } else { ENDED };
+        let [older, newer] = names.map(|name| self.directory.join(name));
+        if fs::metadata(&newer).is_ok_and(|file| file.len() >= ROTATION_BYTES) {
+            fs::rename(&newer, older)?;
+        }
+        File::options().create(true).append(true).open(newer)?.write_all(&lines_of(threads)?)
     }
 
     /// Returns whether the supervisor has answered.
@@ -99,12 +110,13 @@ impl StackFiles {
     /// Returns all threads that have been saved since the last call.
     #[must_use]
     pub fn take(&self) -> Vec<ThreadStack> {
-        [ENDED, LIVE].iter().flat_map(|name| take_file(&self.directory.join(name)).unwrap_or_default()).collect()
+        let names = ENDED.into_iter().chain(ENDED_COMMANDS).chain([LIVE]);
+        names.flat_map(|name| take_file(&self.directory.join(name)).unwrap_or_default()).collect()
     }
 
     /// Removes the files.
     pub fn remove(&self) {
-        for name in [LIVE, UNFINISHED, ENDED] {
+        for name in [[LIVE, UNFINISHED], ENDED, ENDED_COMMANDS].as_flattened() {
             // They rarely exist.
             let _ = fs::remove_file(self.directory.join(name));
         }

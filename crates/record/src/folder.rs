@@ -4,12 +4,12 @@
 //! history. The user may keep other files in the directory. In a directory without a record, files with these names
 //! belong to the user.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{NodeName, ShellCommand, SystemError, ToolError};
+use splitbrain_core::base::{NodeName, SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::{SAVED_FILES, STACKS_FILE};
@@ -228,8 +228,13 @@ pub fn stack_files(record: &Path) -> Vec<PathBuf> {
 /// Returns the command that prints the stacks in a record, if it has any.
 #[must_use]
 pub fn stacks_command(record: &Path) -> Option<String> {
-    let command = ShellCommand::new("cat").path(&record.join(NODES));
-    (!stack_files(record).is_empty()).then(|| format!("{command}/*/{STACKS_FILE}"))
+    let (nodes, mut patterns) = (shell_word(record.join(NODES)), BTreeSet::new());
+    for file in stack_files(record) {
+        // `*` would match the links of services too, and so print their files twice.
+        let names = file.parent()?.file_name()?.to_str()?.replace(|it: char| it.is_ascii_digit(), "[0-9]");
+        patterns.insert(format!("{nodes}/{names}/{STACKS_FILE}"));
+    }
+    (!patterns.is_empty()).then(|| format!("cat {}", Vec::from_iter(patterns).join(" ")))
 }
 
 /// Returns the path of a node's log in a record.

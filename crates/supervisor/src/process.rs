@@ -178,13 +178,23 @@ pub fn is_ignored(pid: Pid, signal: Signal) -> bool {
     is_in_status_set(pid, "SigIgn:", signal)
 }
 
+/// Unlike ptrace, `/proc` has the temporary mask of a syscall such as `sigsuspend`.
+pub fn is_blocked(tid: Tid, signal: Signal) -> bool {
+    signal != Signal::NONE && is_in_status_set(tid.as_pid(), "SigBlk:", signal)
+}
+
 fn is_in_status_set(pid: Pid, field: &str, signal: Signal) -> bool {
     let set = proc_field(&format!("/proc/{pid}/status"), field);
     set.and_then(|mask| u64::from_str_radix(&mask, 16).ok()).is_some_and(|mask| signal.is_in(mask))
 }
 
 fn proc_field(path: &str, name: &str) -> Option<String> {
-    field_in(&fs::read_to_string(path).ok()?, name).map(str::to_owned)
+    field_in(&proc_text(path)?, name).map(str::to_owned)
+}
+
+/// Reads a file in `/proc`. It need not be UTF-8, because the kernel may cut a thread's name within a character.
+pub fn proc_text(path: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(&fs::read(path).ok()?).into_owned())
 }
 
 /// Returns the value after `name` in the text of a file in `/proc`.

@@ -8,8 +8,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use nix::sys::signal::{Signal, kill};
 use splitbrain_container::TURN_SECONDS;
@@ -19,6 +19,7 @@ use splitbrain_core::base::thread_status::ThreadStatus;
 use splitbrain_sys::{ptrace, user_cpu_time};
 
 use crate::ids::{Pid, Tid};
+use crate::process::proc_text;
 
 /// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
@@ -187,5 +188,5 @@ pub fn cpu_limit_ms() -> Option<u64> {
 }
 
 fn status_of(tid: Tid) -> Option<ThreadStatus> {
-    ThreadStatus::parse(&fs::read_to_string(format!("/proc/{tid}/task/{tid}/stat")).ok()?)
+    ThreadStatus::parse(&proc_text(&format!("/proc/{tid}/task/{tid}/stat"))?)
 }

@@ -21,7 +21,7 @@ pub(super) fn digest(threads: &[NodeThread], late: &[NodeName], failure: &Failur
         lines.push(format!("… and {}", counted((groups.len() - MAX_STACKS) as u64, "more stack")));
     }
     if !late.is_empty() {
-        let names: Vec<_> = late.iter().map(NodeName::to_string).collect();
+        let names: Vec<_> = late.iter().map(|node| failure.services.name_of(*node)).collect();
         lines.push(format!("the stacks of {} could not be saved in time", names.join(", ")));
     }
     let text: String = lines.iter().map(|line| format!("    {}\n", beginning(line, MAX_LINE_BYTES))).collect();
@@ -30,10 +30,12 @@ pub(super) fn digest(threads: &[NodeThread], late: &[NodeName], failure: &Failur
 
 /// Returns the threads that may explain a failure, first those of the nodes that it names.
 fn suspects<'t>(threads: &'t [NodeThread], failure: &FailureMoment<'_>) -> Vec<&'t NodeThread> {
-    let texts = [failure.command, failure.text.lines().next().unwrap_or_default()];
-    let words = texts.iter().flat_map(|text| text.split(|it: char| !it.is_ascii_alphanumeric()));
-    let named: Vec<NodeName> = words.filter_map(|word| word.parse().ok()).collect();
+    let named = named_nodes(failure);
     let is_suspect = |NodeThread { node, stack, ended, .. }: &&NodeThread| {
+        // The script has accepted how the commands of other lines ended, or reports that there.
+        if stack.command.is_some_and(|id| !failure.awaited_commands.contains(&id)) {
+            return false;
+        }
         let is_concerned = named.contains(node) || !named.iter().any(|name| name.is_server());
         let is_current = stack.ended.is_none() || ended.is_some_and(|time| time + RECENT >= failure.now);
         match stack.suspicion {
@@ -53,6 +55,18 @@ fn suspects<'t>(threads: &'t [NodeThread], failure: &FailureMoment<'_>) -> Vec<&
     }
     suspects.sort_by_key(|thread| !named.contains(&thread.node));
     suspects
+}
+
+/// Returns the nodes that a failure mentions, as `s4`, `db2` or `db`.
+fn named_nodes(failure: &FailureMoment<'_>) -> Vec<NodeName> {
+    let mut named = Vec::new();
+    for text in [failure.command, failure.text.lines().next().unwrap_or_default()] {
+        for word in text.split(|it: char| !it.is_ascii_alphanumeric() && it != '-') {
+            named.extend(failure.services.resolve(word));
+            named.extend(word.split('-').filter_map(|part| part.parse::<NodeName>().ok()));
+        }
+    }
+    named
 }
 
 fn has_own_function(frames: &[NamedFrame]) -> bool {

@@ -8,18 +8,20 @@ use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_sim::cluster::FailureMoment;
 
-/// A thread of a node, with its times in those of the run.
+/// A thread of a node, with its names and times in those of the run.
 pub(super) struct NodeThread {
     pub node: NodeName,
+    node_name: String,
     pub stack: ThreadStack,
     deadline: Option<Time>,
     pub ended: Option<Time>,
 }
 
 impl NodeThread {
-    pub fn new(node: NodeName, stack: ThreadStack, failure: &FailureMoment<'_>) -> Self {
+    pub fn new(node: NodeName, mut stack: ThreadStack, failure: &FailureMoment<'_>) -> Self {
         let [deadline, ended] = [stack.deadline, stack.ended].map(|time| (failure.time_of_run)(node, time?));
-        Self { node, stack, deadline, ended }
+        stack.state = failure.services.rename(&stack.state);
+        Self { node, node_name: failure.services.name_of(node), stack, deadline, ended }
     }
 
     /// Returns the line above its frames.
@@ -30,12 +32,13 @@ impl NodeThread {
         let at = self.ended.map(|time| format!(" at {time} s")).unwrap_or_default();
         let has_ended_itself = matches!(suspicion, Suspicion::Crashed | Suspicion::Refused);
         let end = if self.stack.ended.is_some() && !has_ended_itself { "; killed" } else { "" };
-        on_one_line(&format!("{} {name} {deadlock}{state}{deadline}{end}{at}", self.node)).into_owned()
+        on_one_line(&format!("{} {name} {deadlock}{state}{deadline}{end}{at}", self.node_name)).into_owned()
     }
 }
 
 /// Returns the section that a failure adds to the file of a node.
 pub(super) fn full_text(node: NodeName, threads: &[NodeThread], failure: &FailureMoment<'_>) -> String {
+    let node = failure.services.label_of(node);
     let mut lines = vec![format!("# {node} at {} s, in `{}`", failure.now, on_one_line(failure.command))];
     for group in grouped(threads) {
         lines.push(String::new());

@@ -116,6 +116,13 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Returns the script's command of which a process is part. What a command has left in the background is not.
+    pub fn running_script_command(&self, pid: Pid) -> Option<u64> {
+        let number = self.tasks[pid].command?;
+        let is_running = self.network.as_ref()?.commands.values().any(|other| *other == number);
+        (is_running && is_script_command(number)).then_some(number)
+    }
+
     /// Kills the process group of a command.
     fn kill_command(&mut self, number: u64) -> io::Result<()> {
         let Some((&pgid, _)) = self.network().commands.iter().find(|(_, other)| **other == number) else {

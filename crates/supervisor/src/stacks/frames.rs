@@ -10,6 +10,9 @@ use crate::code::file::CodeFile;
 use crate::code::unwind::{FrameCode, FrameRegisters, MAX_FRAMES, Unwinder};
 use crate::ids::VirtualPid;
 
+/// The state of a thread or goroutine, if the owner of the lock is unknown.
+pub const WAITS_FOR_LOCK: &str = "waits for a lock";
+
 const MAX_GOROUTINES: u64 = 2_000;
 /// The offset of `m` in `runtime.g`. `sched.sp` and `sched.pc` follow.
 const GOROUTINE_THREAD: u64 = 48;
@@ -93,7 +96,7 @@ pub fn goroutines(process: VirtualPid, unwinder: &mut Unwinder<'_>) -> Vec<Threa
         let frames = named_frames(&unwinder.unwind(FrameRegisters { rip: rip.saturating_sub(1), rsp, rbp: NULL }));
         if frames.first().is_some_and(|frame| frame.function.as_deref() == Some("runtime.gopark")) {
             let (state, suspicion) =
-                if is_locking(&frames) { ("waits for a lock", Suspicion::Locked) } else { ("waits", Suspicion::None) };
+                if is_locking(&frames) { (WAITS_FOR_LOCK, Suspicion::Locked) } else { ("waits", Suspicion::None) };
             let name = format!("goroutine of process {process}");
             stacks.push(ThreadStack { name, state: state.to_owned(), suspicion, frames, ..ThreadStack::default() });
         }

@@ -1,6 +1,5 @@
 //! Decides when stacks are saved, and of which threads.
 
-use std::fs;
 use std::io::{self, BufRead as _, BufReader, Read as _, StdinLock};
 use std::sync::atomic::Ordering;
 
@@ -9,22 +8,19 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::retry_on_intr;
 use splitbrain_container::{Suspicion, ThreadStack};
 use splitbrain_core::base::Time;
+use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
 use splitbrain_sys::ptrace::siginfo;
 
 use crate::abi::{Plain as _, Siginfo};
 use crate::code::unwind::{FrameRegisters, Unwinder};
 use crate::ids::{Pid, Tid};
-use crate::process::field_in;
+use crate::process::{has_handler, is_ignored, proc_text};
 use crate::registers::Registers;
-use crate::stacks::frames::{goroutines, is_locking, named_frames};
+use crate::stacks::frames::{WAITS_FOR_LOCK, goroutines, is_locking, named_frames};
 use crate::state::Supervisor;
 use crate::time::MICROSECOND;
 use crate::tracing::Signal;
 
-/// The most ends of commands and child processes that are saved in one incarnation.
-const MAX_SAVED_ENDS: usize = 32;
-const CRASH_SIGNALS: [i32; 7] =
-    [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGABRT, libc::SIGTRAP, libc::SIGSYS];
 /// A fault within this distance of null or of the stack pointer is put down to that.
 const NEAR_BYTES: u64 = 1 << 16;
 
@@ -57,28 +53,27 @@ impl Supervisor {
     }
 
     /// Saves all stacks before the supervisor exits because of a thread.
-    pub fn save_last_stacks(&mut self, running: Tid) {
-        self.save_ended(self.stacks_of(&self.tasks.live_processes(), Some(running)));
+    pub fn save_last_stacks(&self, running: Tid) {
+        self.save_ended(self.stacks_of(&self.tasks.live_processes(), Some(running)), None);
     }
 
     /// Saves the stacks of a command that is about to be killed.
-    pub fn save_timed_out_stacks(&mut self, command: u64) {
+    pub fn save_timed_out_stacks(&self, command: u64) {
         let processes = self.tasks.processes_where(|process| process.command == Some(command) && !process.is_zombie);
-        if processes.first().is_some_and(|pid| self.may_save_end_of(*pid)) {
-            let mut threads = self.stacks_of(&processes, None);
-            for thread in &mut threads {
-                thread.suspicion = thread.suspicion.max(Suspicion::Stuck);
-            }
-            self.save_ended(threads);
+        let mut threads = self.stacks_of(&processes, None);
+        for thread in &mut threads {
+            thread.suspicion = thread.suspicion.max(Suspicion::Stuck);
         }
+        self.save_ended(threads, Some(command));
     }
 
     /// Saves the stacks of a process if it has caused the signal at which a thread is stopped, and will die of it.
     pub fn save_stacks_if_fatal(&mut self, tid: Tid, signal: Signal) {
         let pid = self.tasks[tid].pid;
         // The members of a shell's pipeline routinely die of `SIGPIPE`.
-        let is_crash = CRASH_SIGNALS.contains(&signal.0) || signal.0 == libc::SIGPIPE && self.program.pid == Some(pid);
-        if !is_crash || !self.may_save_end_of(pid) || !has_default_action(pid, signal) {
+        let is_crash = CRASH_SIGNALS.iter().any(|(_, number)| *number == signal.0)
+            || signal.0 == libc::SIGPIPE && self.program.pid == Some(pid);
+        if !is_crash || self.stacks.is_none() || has_handler(pid, signal) || is_ignored(pid, signal) {
             return;
         }
         let Some(crash) = describe_crash(pid, tid, signal) else { return };
@@ -91,7 +86,7 @@ impl Supervisor {
                 thread.suspicion = Suspicion::None;
             }
         }
-        self.save_ended(threads);
+        self.save_ended(threads, self.running_script_command(pid));
     }
 
     /// Saves the stack of a thread that ends its process with an error, right after a refused syscall.
@@ -99,24 +94,20 @@ impl Supervisor {
         let pid = self.tasks[tid].pid;
         if let Some(refusal) = self.take_refusal(pid)
             && code != 0
-            && self.may_save_end_of(pid)
         {
             let state = format!("exited with code {code}{refusal}");
             let (name, suspicion) = (self.thread_name(tid), Suspicion::Refused);
-            self.save_ended(vec![ThreadStack { name, state, suspicion, ..ThreadStack::default() }]);
+            let thread = ThreadStack { name, state, suspicion, ..ThreadStack::default() };
+            self.save_ended(vec![thread], self.running_script_command(pid));
         }
     }
 
-    fn may_save_end_of(&self, pid: Pid) -> bool {
-        self.stacks.as_ref().is_some_and(|stacks| stacks.saved_ends < MAX_SAVED_ENDS || self.program.pid == Some(pid))
-    }
-
-    fn save_ended(&mut self, mut threads: Vec<ThreadStack>) {
-        let Some(stacks) = &mut self.stacks else { return };
+    fn save_ended(&self, mut threads: Vec<ThreadStack>, command: Option<u64>) {
+        let Some(stacks) = &self.stacks else { return };
         for thread in &mut threads {
+            thread.command = command;
             thread.ended = Some(Time(self.clock.now() / MICROSECOND).max(stacks.step_time));
         }
-        stacks.saved_ends += 1;
         let _ = stacks.output.append_ended(&threads);
     }
 
@@ -140,31 +131,30 @@ impl Supervisor {
         // In a syscall, `rip` is already past the instruction.
         let registers = self.registers_of(tid).map(|it| if it.number() < 0 { it } else { it.rewound() });
         let frames = registers.map(|it| named_frames(&unwinder.unwind(FrameRegisters::of(&it)))).unwrap_or_default();
+        let mut state = self.describe_thread(tid);
         if is_locking(&frames) && self.waits_for_wakeup(tid) {
             suspicion = suspicion.max(Suspicion::Locked);
+            if !self.has_known_blocker(tid) {
+                WAITS_FOR_LOCK.clone_into(&mut state);
+            }
         }
         // The deadline of Go's idle `sysmon` passes without effect.
         let deadline = self.tasks.wait(tid).and_then(|wait| wait.deadline).filter(|time| *time >= self.clock.now());
         ThreadStack {
             name: self.thread_name(tid),
-            state: self.describe_thread(tid),
+            state,
             deadline: deadline.map(|deadline| Time(deadline / MICROSECOND)),
             ended: None,
+            command: None,
             suspicion,
             frames,
         }
     }
 
     fn thread_name(&self, tid: Tid) -> String {
-        let name = fs::read(format!("/proc/{tid}/comm")).unwrap_or_default();
-        format!("thread {} ({})", self.tasks.log_id(tid), String::from_utf8_lossy(&name).trim_end())
+        let name = proc_text(&format!("/proc/{tid}/comm")).unwrap_or_default();
+        format!("thread {} ({})", self.tasks.log_id(tid), name.trim_end())
     }
-}
-
-fn has_default_action(pid: Pid, signal: Signal) -> bool {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let mask = |name| field_in(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
-    !signal.is_in(mask("SigCgt:") | mask("SigIgn:"))
 }
 
 /// Returns `None` if another process has sent the signal, as scripts do to fake a crash.

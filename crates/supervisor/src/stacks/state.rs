@@ -23,8 +23,6 @@ pub struct NodeStacks {
     pub(super) wakeup: UnixStream,
     /// The time of the current step. An order is executed before the clock advances to that.
     pub step_time: Time,
-    /// How many ends of processes have been saved.
-    pub(super) saved_ends: usize,
     /// The last refused syscall of each process that has not got over it.
     pub(super) refusals: BTreeMap<VirtualPid, RefusedSyscall>,
 }
@@ -48,7 +46,6 @@ impl NodeStacks {
             is_requested,
             wakeup,
             step_time: Time(0),
-            saved_ends: 0,
             refusals: BTreeMap::new(),
         })
     }

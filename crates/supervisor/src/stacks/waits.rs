@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use nix::libc;
 use splitbrain_container::Suspicion;
 use splitbrain_core::addresses::node_at;
-use splitbrain_net::{Family, SocketId, SocketProtocol};
+use splitbrain_net::{SocketId, SocketProtocol};
 
 use crate::action::Resume;
 use crate::descriptors::{Descriptor, FileKind};
@@ -110,6 +110,10 @@ impl Supervisor {
         false
     }
 
+    pub(super) fn has_known_blocker(&self, tid: Tid) -> bool {
+        self.blocker_of(tid).is_some()
+    }
+
     fn blocker_of(&self, tid: Tid) -> Option<Blocker> {
         let wait = self.tasks.wait(tid).filter(|wait| matches!(wait.reason, WaitReason::Futex { .. }))?;
         let (address, process) = (wait.syscall.args()[0], self.tasks.process_of(tid));
@@ -163,19 +167,18 @@ impl Supervisor {
 
     fn describe_ends(&self, socket: SocketId) -> Option<String> {
         let network = self.network.as_ref()?;
-        for (protocol, name) in [(SocketProtocol::Tcp, "TCP"), (SocketProtocol::Udp, "UDP")] {
-            let mut all = [Family::V4, Family::V6].into_iter().flat_map(|it| network.stack.summaries(protocol, it));
-            let Some([local, peer]) = all.find(|it| it.id == socket).map(|it| it.ends) else { continue };
-            let node = match peer.ip().to_canonical() {
-                IpAddr::V4(address) if !network.config.is_on_localhost() => node_at(address),
-                IpAddr::V4(_) | IpAddr::V6(_) => None,
-            };
-            return Some(match (node, peer.port()) {
-                (_, 0) => format!("{name} port {}", local.port()),
-                (Some(node), port) => format!("{name} to {node}:{port}"),
-                (None, _) => format!("{name} to {peer}"),
-            });
-        }
-        None
+        // Another thread may have closed the socket during the wait.
+        network.tokens.get(socket)?;
+        let name = if network.stack.transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
+        let (local, peer) = network.stack.ends(socket);
+        let Some(peer) = peer else { return Some(format!("{name} port {}", local.port())) };
+        let node = match peer.ip().to_canonical() {
+            IpAddr::V4(address) if !network.config.is_on_localhost() => node_at(address),
+            IpAddr::V4(_) | IpAddr::V6(_) => None,
+        };
+        Some(match node {
+            Some(node) => format!("{name} to {node}:{}", peer.port()),
+            None => format!("{name} to {peer}"),
+        })
     }
 }

@@ -18,15 +18,15 @@ mod files;
 mod signatures;
 pub mod state;
 
-use std::{fs, io};
+use std::io;
 
 use nix::libc;
-use rustix::io::Errno;
 use splitbrain_container::SyscallRecordKind::{Entry, Event, Exit};
 
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::process::{field_in, has_handler};
-use crate::registers::{Registers, failure};
+use crate::instructions::SYSCALL;
+use crate::process::{has_handler, is_blocked};
+use crate::registers::Registers;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscall_log::constants::signal_name;
 use crate::syscall_log::decoding::SyscallDecoder;
@@ -34,7 +34,6 @@ use crate::syscall_log::state::{PendingSyscall, SyscallLog};
 use crate::syscalls::name_of;
 use crate::tracing::{Resumption, Signal, Until, WaitStatus, is_in_syscall, pending_signals};
 
-const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 /// The request of `arch_prctl` that `instructions.rs` puts before each program.
 const ARCH_SET_CPUID: u64 = 0x1012;
 
@@ -122,11 +121,11 @@ impl Supervisor {
             return Ok(status);
         }
         self.log_signal(thread, signal);
-        let is_syscall = self.tasks[pid].memory.peek(before.0.rip) == Some(SYSCALL_INSTRUCTION);
+        let is_syscall = self.tasks[pid].memory.peek(before.0.rip) == Some(SYSCALL);
         let status = self.run_to_ptrace_stop(tid, resumption)?;
         if is_syscall && Registers::of(tid).is_ok_and(|after| !after.has_same_rip_and_rsp(&before)) {
             let mut syscall = before.replaced_by(before.result(), before.args());
-            syscall.0.rip += SYSCALL_INSTRUCTION.len() as u64;
+            syscall.0.rip += SYSCALL.len() as u64;
             self.log_entry(tid, &syscall);
         }
         Ok(status)
@@ -174,8 +173,7 @@ impl Supervisor {
             && !is_in_syscall(tid)
             && let Ok(now) = Registers::of(tid)
         {
-            let kernel_may_restart = now.was_interrupted() && now.result() != failure(Errno::INTR);
-            let is_after = now.has_same_rip_and_rsp(&pending.registers) && !kernel_may_restart;
+            let is_after = now.has_same_rip_and_rsp(&pending.registers) && !now.awaits_restart();
             if is_after || pending.registers.number() == libc::SYS_rt_sigreturn {
                 self.log_result(tid, now.result());
             }
@@ -220,14 +218,4 @@ impl Supervisor {
     fn syscall_log_mut(&mut self) -> &mut SyscallLog {
         self.syscall_log.as_mut().expect("node has a syscall log")
     }
-}
-
-/// Unlike ptrace, `/proc` has the temporary mask of a syscall such as `sigsuspend`.
-fn is_blocked(tid: Tid, signal: Signal) -> bool {
-    if signal == Signal::NONE {
-        return false;
-    }
-    let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
-    let mask = field_in(&status, "SigBlk:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
-    mask.is_some_and(|mask| signal.is_in(mask))
 }

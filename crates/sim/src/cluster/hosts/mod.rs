@@ -37,7 +37,7 @@ use std::any::Any;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::placeholders::fill_in;
-use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, Time};
+use splitbrain_core::base::{Incarnation, NamedServices, NodeDate, NodeName, SystemError, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
@@ -257,6 +257,10 @@ pub struct FailureMoment<'a> {
     pub now: Time,
     /// The command that was being executed.
     pub command: &'a str,
+    /// The ids of the commands at nodes for which it has waited.
+    pub awaited_commands: &'a [u64],
+    /// The names that the script has given to servers.
+    pub services: &'a NamedServices,
     /// The message for the user.
     pub text: &'a str,
     /// Whether the run has waited in vain, so that even a thread that looks idle may be the cause.

@@ -301,6 +301,7 @@ pub fn start_at(
 pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<EndedCommand, RunError> {
     /// The interval at which the master checks whether the command has ended.
     const POLL_INTERVAL: Span = Span::milliseconds(1);
+    experiment.node_commands.note_awaited(ticket, experiment.current().cloned());
     loop {
         experiment.node_commands.update(&mut experiment.cluster)?;
         if let Some(ended) = experiment.node_commands.take(ticket) {

@@ -81,6 +81,11 @@ pub struct NodeCommands {
     started: u64,
     running: BTreeMap<CommandTicket, RunningCommand>,
     ended: BTreeMap<CommandTicket, (NodeName, EndedCommand)>,
+    /// The ids that supervisors have for the commands that no line has awaited yet.
+    unawaited_ids: BTreeMap<CommandTicket, u64>,
+    /// The number and text of the last line that has awaited commands, and their ids.
+    awaiting_line: Option<(usize, String)>,
+    awaited_ids: Vec<u64>,
     /// The node of the last result that was taken, if that says that a certificate is not valid at the node's date.
     pub certificate_error: Option<NodeName>,
 }
@@ -112,6 +117,9 @@ impl NodeCommands {
         let Some(command) = cluster.start_command(node, &words, errors)? else { return Ok(None) };
         self.started = number;
         let ticket = CommandTicket(self.started);
+        if let NodeCommand::Supervised(id, ..) = command {
+            self.unawaited_ids.insert(ticket, id);
+        }
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
         let deadline = cluster.present() + limit;
@@ -161,6 +169,20 @@ impl NodeCommands {
     /// Returns whether a command has ended, and its result was not taken.
     pub fn has_ended(&self, ticket: CommandTicket) -> bool {
         self.ended.contains_key(&ticket)
+    }
+
+    /// Notes that a line waits for a command, so that a crash or timeout of that may explain its failure.
+    pub fn note_awaited(&mut self, ticket: CommandTicket, line: Option<(usize, String)>) {
+        if self.awaiting_line != line {
+            self.awaiting_line = line;
+            self.awaited_ids.clear();
+        }
+        self.awaited_ids.extend(self.unawaited_ids.remove(&ticket));
+    }
+
+    /// Returns the ids that supervisors have for the commands that the current line has awaited.
+    pub fn awaited_by(&self, line: Option<&(usize, String)>) -> &[u64] {
+        if self.awaiting_line.as_ref() == line { &self.awaited_ids } else { &[] }
     }
 
     /// Takes the result of a command, if it has ended.

@@ -25,6 +25,8 @@ impl Experiment {
         let digest = self.cluster.spawner.save_stacks(&FailureMoment {
             now: self.cluster.now(),
             command: self.current().map_or("exit", |(_, command)| command),
+            awaited_commands: self.node_commands.awaited_by(self.current()),
+            services: &self.settings.services,
             text,
             is_hang,
             stops_run: stop.is_some(),
