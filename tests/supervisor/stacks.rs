@@ -54,7 +54,7 @@ fn with_labels(text: &str) -> String {
 fn a_crash_shows_its_lines() {
     let directory = faulty();
     for (fault, parts) in [
-        ("null", ["SIGSEGV (null pointer, address 0x0) at 1.0", "store [store]", "apply [apply]\n      main [main]"]),
+        ("null", ["SIGSEGV (address 0x0) at 1.0", "store [store]", "apply [apply]\n      main [main]"]),
         ("handler", ["SIGABRT", "handler [handler]", "store [store]"]),
         ("callback", ["SIGSEGV", "a null pointer was called", "main [callback]"]),
         ("vdso", ["SIGSEGV", "clock_gettime", "main [vdso]"]),

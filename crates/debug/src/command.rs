@@ -153,7 +153,7 @@ impl Session<'_> {
             None if is_alive && self.survey.timeline.dead_nodes.contains(&debuggee.process.node) => {
                 "has died with its node, and is shown after its last step".to_owned()
             }
-            None if is_alive => "has not changed since its last step".to_owned(),
+            None if is_alive => "has been idle since its last step".to_owned(),
             None => "has ended, and is shown as it was last seen".to_owned(),
         })
     }

@@ -159,7 +159,7 @@ impl Debuggee {
     /// Says where the run stands.
     pub fn when(&self) -> String {
         let RunPosition { line, now } = self.run.interruption.waits().position();
-        if line == 0 { format!("{now}s, after the last line") } else { format!("{now}s, in line {line}") }
+        if line == 0 { format!("{now}s, end of the script") } else { format!("{now}s, script line {line}") }
     }
 }
 

@@ -34,7 +34,7 @@ impl ExecutionPosition {
         match &stop.cause {
             DebugStopCause::Arrived => self.landmarks.push(StopLandmark::Arrival(stop.address)),
             DebugStopCause::Changed { ranges, is_before_moment: false } => {
-                self.landmarks.push(StopLandmark::Change(ranges[0].clone()))
+                self.landmarks.push(StopLandmark::Change(ranges[0].clone()));
             }
             DebugStopCause::Changed { .. }
             | DebugStopCause::Reached

@@ -175,7 +175,7 @@ impl Rewinder<'_> {
             match wanted {
                 Wanted::RareHit if last.count > MAX_RARE_HITS => return Err(io::ErrorKind::QuotaExceeded.into()),
                 Wanted::Hit | Wanted::RareHit if is_breakpoint || is_watched_change(stop, &plan) => {
-                    last.set(position, stop)
+                    last.set(position, stop);
                 }
                 Wanted::Instruction(thread) if is_arrival && stop.thread == thread => last.set(position, stop),
                 Wanted::Predecessor(thread) if is_breakpoint && stop.thread == thread => {

@@ -166,10 +166,7 @@ mod tests {
     #[test]
     fn the_most_specific_entry_counts() {
         let levels = |filter| parse_filter(filter).unwrap().map(|(_, level)| level);
-        assert_eq!(levels("process=debug"), [Off, Off, Debug, Debug, Off, Off, Off, Off]);
-        assert_eq!(
-            levels("supervisor::time=off, supervisor=trace,INFO"),
-            [Info, Info, Info, Info, Trace, Trace, Trace, Off]
-        );
+        assert_eq!(levels("process=debug"), [Off, Off, Debug, Debug, Off, Off]);
+        assert_eq!(levels("supervisor::time=off, supervisor=trace,INFO"), [Info, Info, Info, Info, Trace, Off]);
     }
 }

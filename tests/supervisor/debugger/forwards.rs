@@ -24,7 +24,7 @@ fn gdb_starts_at_the_crash_wherever_the_process_is() {
 #[test]
 fn an_expected_crash_of_an_earlier_command_is_not_the_failure() {
     let subject = Subject::of_c("\"./p tick\"", "! exec s1 \"./p crash\"\nexpect output s1 contains done within 1s");
-    assert_in_order(&subject.debug("--core core", &[]), &["p (pid 10100) on s1 has not changed"]);
+    assert_in_order(&subject.debug("--core core", &[]), &["p (pid 10100) on s1 has been idle"]);
 }
 
 #[needs(cc, gdb, ptrace)]

@@ -11,6 +11,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 use crate::support::binary::{Run, master_in};
+use crate::support::text::assert_in_order;
 
 /// A directory with a script, `s.txt`.
 struct Subject(TempDir);
@@ -72,13 +73,4 @@ fn run(command: &mut Command) -> String {
 
 fn text(Output { status, stdout, stderr }: &Output) -> String {
     format!("{}{}{status}", String::from_utf8_lossy(stdout), String::from_utf8_lossy(stderr))
-}
-
-#[track_caller]
-fn assert_in_order(output: &str, parts: &[&str]) {
-    let mut rest = output;
-    for part in parts {
-        let Some((_, after)) = rest.split_once(part) else { panic!("`{part}` is missing in\n{output}") };
-        rest = after;
-    }
 }

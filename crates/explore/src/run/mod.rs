@@ -163,7 +163,7 @@ impl RunConfig {
                 let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
                 is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
-            failure_of(&runner.outcome(result), recorder.as_ref(), may_flood, interruption)
+            failure_of(&runner.outcome(&result), recorder.as_ref(), may_flood, interruption)
         };
         let failure = end.and_then(|end| catching_panics(protocol, || finish(end))).unwrap_or_else(Some);
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();

@@ -198,7 +198,7 @@ pub(super) enum Epilogue {
 }
 
 /// The script of a run that has failed, and its failure.
-pub(super) type FailedScript = (Plan, RunFailure);
+pub(super) type FailedScript = (Box<Plan>, RunFailure);
 
 impl ScopeSubject<'_> {
     pub(super) fn has_consensus(&self) -> bool {
@@ -228,7 +228,7 @@ impl ScopeSubject<'_> {
         };
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
         let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(is_judged), |failure| Err((plan, failure)))
+        failure.map_or(Ok(is_judged), |failure| Err((Box::new(plan), failure)))
     }
 
     /// Executes a script as a user would, with the invariants.
@@ -260,7 +260,7 @@ impl ScopeSubject<'_> {
         };
         let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
         let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(result), |failure| Err((plan, failure)))
+        failure.map_or(Ok(result), |failure| Err((Box::new(plan), failure)))
     }
 
     /// Returns what a node is like now.

@@ -95,7 +95,7 @@ impl<A> StepWriter<'_, A> {
                 match meant_directive(&key.text, "", true) {
                     // A refused directive ends the expansion before each `$name` becomes an error too.
                     Some(help) => {
-                        self.add_line(PARAM, key.place, |writer| writer.refuse_key(of, key, &SECTIONS, &help))
+                        self.add_line(PARAM, key.place, |writer| writer.refuse_key(of, key, &SECTIONS, &help));
                     }
                     None => self.refuse_key(of, key, &SECTIONS, &help()),
                 }

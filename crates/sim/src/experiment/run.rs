@@ -210,7 +210,7 @@ fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &
     runner.prepare(&script.statements);
     let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
-    let outcome = runner.outcome_of(&result);
+    let outcome = runner.outcome(&result);
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
@@ -542,11 +542,7 @@ impl Runner {
     }
 
     /// Returns the result of a run that has [ended](Self::end), or that has stopped with an error.
-    pub fn outcome(&mut self, result: Result<(), RunError>) -> ScriptOutcome {
-        self.outcome_of(&result)
-    }
-
-    fn outcome_of(&mut self, result: &Result<(), RunError>) -> ScriptOutcome {
+    pub fn outcome(&mut self, result: &Result<(), RunError>) -> ScriptOutcome {
         // Errors are ignored here: if standard error is closed, nobody can be told. The error of a node needs no hints,
         // because it shows the log.
         if matches!(result, Err(RunError::Limit(_) | RunError::Interrupted)) {

@@ -80,7 +80,7 @@ impl Supervisor {
                 }
             }
             (Some(ExitReason::Spinning(_) | ExitReason::Unsupported(_)), Some(tid)) => {
-                self.offer_stop(tid, Some(ProcessFault::Stuck))
+                self.offer_stop(tid, Some(ProcessFault::Stuck));
             }
             (Some(_), _) => {}
         }

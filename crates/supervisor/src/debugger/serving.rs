@@ -1,6 +1,5 @@
 //! Answers the requests of `master debug` about a stopped process.
 
-use std::fs;
 use std::path::Path;
 
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, DebugStopCause, StoppedThread};
@@ -13,6 +12,7 @@ use crate::ids::Tid;
 use crate::instructions::length_of_last_instruction;
 use crate::machine::paths::LastLink;
 use crate::maps::{code_mappings, mappings_in};
+use crate::process::proc_text;
 use crate::stacks::frames::named_frames;
 use crate::state::Supervisor;
 
@@ -71,12 +71,12 @@ impl Supervisor {
     }
 
     fn stopped_thread(&self, tid: Tid) -> Option<StoppedThread> {
-        let name = fs::read(format!("/proc/{tid}/comm")).unwrap_or_default();
+        let name = proc_text(&format!("/proc/{tid}/comm")).unwrap_or_default();
         let mut float_registers = vector_registers(tid.as_pid()).ok()?;
         float_registers.truncate(size_of::<nix::libc::user_fpregs_struct>());
         Some(StoppedThread {
             id: self.tasks[tid].virtual_tid.0,
-            description: format!("{} {}", String::from_utf8_lossy(&name).trim_end(), self.describe_thread(tid)),
+            description: format!("{} {}", name.trim_end(), self.describe_thread(tid)),
             registers: self.registers_of(tid)?.to_words(),
             float_registers,
         })

@@ -169,7 +169,7 @@ fn describe_crash(pid: Pid, tid: Tid, signal: Signal) -> Option<String> {
     let has_address = signal == Signal::SIGSEGV && info.si_code > libc::SI_USER && info.si_code != libc::SI_KERNEL;
     // Other addresses are left out, because they are random on some hosts.
     let cause = if has_address && address < NEAR_BYTES {
-        format!(" (null pointer, address {address:#x})")
+        format!(" (address {address:#x})")
     } else if has_address && address != registers.rip && address.abs_diff(registers.rsp) < NEAR_BYTES {
         " (probably a stack overflow)".to_owned()
     } else {
