@@ -1,6 +1,6 @@
 //! Speaks the node protocol on behalf of the program, as `docs/reference/node-protocol.md` defines it.
 
-use std::io::{self, BufReader, Write as _};
+use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
@@ -26,9 +26,6 @@ use crate::syscall_log::state::SyscallLog;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
-
-/// Reads of this size bypass the buffer of `Stdin`, in which `poll` would miss a line.
-const INPUT_BYTES: usize = 1 << 16;
 
 /// A line from the master.
 #[derive(Deserialize)]
@@ -69,9 +66,8 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
-    let mut input = BufReader::with_capacity(INPUT_BYTES, io::stdin().lock());
-    while let Some(line) = supervisor.next_line(&mut input)? {
-        let Line { src, dest, now, step, date, body } = serde_json::from_str(&line)?;
+    while let Some(line) = supervisor.next_line()? {
+        let Line { src, dest, now, step, date, body } = serde_json::from_slice(&line)?;
         let Some(step) = step else {
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body.get())?),

@@ -22,6 +22,7 @@ pub const MAX_DELAY: Span = Span::milliseconds(20);
 pub struct ClusterShape {
     pub servers: Vec<NodeName>,
     /// The named services. Each has its own leader and majority.
+    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only episodes read it"))]
     pub services: NamedServices,
     /// The clients that get their operations from the nemesis. Empty beside a workload.
     pub clients: Vec<NodeName>,
@@ -37,6 +38,7 @@ pub struct ClusterShape {
     pub can_lose_power: bool,
 }
 
+#[cfg(feature = "processes")]
 impl ClusterShape {
     /// Returns the servers of each service that keeps a majority without one of them.
     pub fn replica_groups(&self) -> Vec<Vec<NodeName>> {

@@ -1,11 +1,10 @@
 //! Decides when stacks are saved, and of which threads.
 
-use std::io::{self, BufRead as _, BufReader, Read as _, StdinLock};
+use std::io::{self, BufRead as _};
 use std::sync::atomic::Ordering;
 
 use nix::libc;
-use rustix::event::{PollFd, PollFlags, poll};
-use rustix::io::retry_on_intr;
+use rustix::io::ioctl_fionbio;
 use splitbrain_container::{Suspicion, ThreadStack};
 use splitbrain_core::base::Time;
 use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
@@ -26,19 +25,16 @@ const NEAR_BYTES: u64 = 1 << 16;
 
 impl Supervisor {
     /// Waits for the master's next line, and answers its requests for stacks meanwhile.
-    pub fn next_line(&self, input: &mut BufReader<StdinLock<'_>>) -> io::Result<Option<String>> {
-        while let Some(stacks) = &self.stacks
-            && input.buffer().is_empty()
-        {
-            let mut fds = [PollFd::new(&stacks.wakeup, PollFlags::IN), PollFd::new(input.get_ref(), PollFlags::IN)];
-            retry_on_intr(|| poll(&mut fds, None))?;
-            if fds[0].revents().is_empty() {
-                break;
+    pub fn next_line(&self) -> io::Result<Option<Vec<u8>>> {
+        let mut line = Vec::new();
+        while let Err(error) = io::stdin().lock().read_until(b'\n', &mut line) {
+            if error.kind() != io::ErrorKind::WouldBlock {
+                return Err(error);
             }
-            (&stacks.wakeup).read_exact(&mut [0])?;
+            ioctl_fionbio(io::stdin(), false)?;
             self.save_requested_stacks(None);
         }
-        input.lines().next().transpose()
+        Ok((!line.is_empty()).then_some(line))
     }
 
     /// Answers the master's request, if there is one. All threads must be stopped; `running` is in its turn.

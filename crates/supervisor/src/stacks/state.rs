@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -19,8 +18,6 @@ pub struct NodeStacks {
     pub(super) code: RefCell<CodeFiles>,
     /// Whether the master waits for the stacks of all threads.
     pub is_requested: Arc<AtomicBool>,
-    /// Becomes readable at a request.
-    pub(super) wakeup: UnixStream,
     /// The time of the current step. An order is executed before the clock advances to that.
     pub step_time: Time,
     /// The last refused syscall of each process that has not got over it.
@@ -37,16 +34,9 @@ pub(super) struct RefusedSyscall {
 impl NodeStacks {
     /// Begins to listen for the master's requests.
     pub fn listen(output: StackFiles) -> io::Result<Self> {
-        let (is_requested, (wakeup, writer)) = (Arc::default(), UnixStream::pair()?);
+        let is_requested = Arc::default();
         signal_hook::flag::register(SAVE_STACKS as i32, Arc::clone(&is_requested))?;
-        signal_hook::low_level::pipe::register(SAVE_STACKS as i32, writer)?;
-        Ok(Self {
-            output,
-            code: RefCell::default(),
-            is_requested,
-            wakeup,
-            step_time: Time(0),
-            refusals: BTreeMap::new(),
-        })
+        splitbrain_sys::unblock_stdin_on(SAVE_STACKS as i32)?;
+        Ok(Self { output, code: RefCell::default(), is_requested, step_time: Time(0), refusals: BTreeMap::new() })
     }
 }

@@ -4,7 +4,8 @@
 mod cpu;
 mod cpu_clocks;
 mod fork;
-pub mod ipc;
+pub mod input_signal;
+mod ipc;
 pub mod ptrace;
 mod reset;
 #[cfg(target_arch = "x86_64")]
@@ -14,6 +15,7 @@ mod tsc;
 pub use cpu::cpuid;
 pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
 pub use fork::fork;
+pub use input_signal::unblock_stdin_on;
 pub use nix::unistd::ForkResult;
 pub use reset::{close_other_fds_on_exec, reset_signal_actions};
 #[cfg(target_arch = "x86_64")]
