@@ -4,8 +4,8 @@
 mod cpu;
 mod cpu_clocks;
 mod fork;
-pub mod input_signal;
-mod ipc;
+mod input_signal;
+pub mod ipc;
 pub mod ptrace;
 mod reset;
 #[cfg(target_arch = "x86_64")]
