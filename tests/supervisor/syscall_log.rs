@@ -150,6 +150,8 @@ fn names_and_results_are_those_of_strace() {
     };
     let directory = program();
     let mut strace = Command::new("strace");
+    // Cargo sets it, and the loader would search it.
+    strace.env_remove("LD_LIBRARY_PATH");
     let native = strace.args(["./program", "files", "."]).current_dir(&directory).output().unwrap().stderr;
     let native: Vec<_> = str::from_utf8(&native).unwrap().lines().filter_map(summary).collect();
     let log = show(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program files .\"\n"), "script.txt").stdout;

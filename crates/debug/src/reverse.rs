@@ -17,7 +17,7 @@ const MAX_RARE_HITS: usize = 1_000;
 enum Wanted<'a> {
     /// A breakpoint of the plan, or a change of the memory that it watches.
     Hit,
-    /// The same, but the search fails with `QuotaExceeded` after [`MAX_RARE_HITS`].
+    /// A [`Wanted::Hit`], in a search that fails with `QuotaExceeded` after [`MAX_RARE_HITS`].
     RareHit,
     /// A breakpoint of the plan from which this thread reaches the goal in one instruction.
     Predecessor(i32),
