@@ -24,7 +24,12 @@ struct Row {
 const SOUND: Row = Row { kind: GapKind::Other, options: "", before: "", after: "", code: 0, words: "" };
 
 const ROWS: [Row; 11] = [
-    Row { kind: GapKind::Sanitizer, after: "exec s1 \"echo WARNING: DATA RACE\"", words: "race detector", ..SOUND },
+    Row {
+        kind: GapKind::Sanitizer,
+        after: "expect exec s1 \"echo WARNING: DATA RACE\" contains RACE",
+        words: "race detector",
+        ..SOUND
+    },
     Row { kind: GapKind::NoEffect, before: "resume s1", words: "not paused", ..SOUND },
     Row { kind: GapKind::NoEvidence, after: "snapshot end", code: 5, words: "captures nothing", ..SOUND },
     Row {
