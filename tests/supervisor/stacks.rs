@@ -203,6 +203,14 @@ fn an_interrupted_run_keeps_its_stacks() {
 
 #[needs(cc, ptrace)]
 #[test]
+fn a_refused_syscall_is_named_also_in_a_container() {
+    let errors = failure(&faulty(), &[], &script("landlock", FAILS));
+    assert_in_order(&errors, &["refused its syscall landlock_create_ruleset with ENOSYS"]);
+}
+
+/// The filter of a default container refuses namespaces, and also `io_uring` before the supervisor sees it.
+#[needs(cc, ptrace, namespaces)]
+#[test]
 fn a_refused_syscall_is_named_unless_the_program_has_carried_on() {
     let (directory, blame) = (faulty(), "refused its syscall io_uring_setup with ENOSYS");
     assert_in_order(&failure(&directory, &[], &script("refused", FAILS)), &[blame]);

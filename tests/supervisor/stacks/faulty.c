@@ -79,6 +79,7 @@ int main(int argc, char **argv) {
     if (IS("compute")) compute();
     if (IS("sleep")) sleep(99);
     if (IS("refused")) return syscall(SYS_io_uring_setup, 1, NULL) < 0;
+    if (IS("landlock")) return syscall(444, NULL, 0, 1) < 0; // older headers lack the name
     if (IS("probe")) return syscall(SYS_io_uring_setup, 1, NULL) < 0 && socket(AF_INET, SOCK_STREAM, 0) > 0;
     apply(); // main
 }
