@@ -53,7 +53,7 @@ pub struct SurveyedTrace {
     pub command: (usize, String),
     /// The first line of the first failure.
     pub failure: Option<String>,
-    /// The node whose program has ended by itself during the last command, or that has stopped the run.
+    /// The node whose program has exited during the last command, or that has stopped the run.
     pub suspect: Option<NodeName>,
 }
 

@@ -16,7 +16,7 @@ use splitbrain_golden::{Mode, SCRIPTS};
 use splitbrain_host::platform::platform;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
-use splitbrain_process::{Processes, Removal, TimeMode};
+use splitbrain_process::{Processes, Removal};
 use splitbrain_record::TRACE;
 use splitbrain_script::{Assignment, Notation, Source, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
@@ -216,32 +216,9 @@ pub fn scratch_directory(interruption: &Interruption) -> Result<(TemporaryDirect
     Ok((directory, removal))
 }
 
-/// Returns what starts nodes: in the master's memory, or as processes that keep their files in the directory `nodes`.
-pub fn spawner(
-    in_process: bool,
-    nodes: PathBuf,
-    limits: &WallLimits,
-    time: TimeMode,
-    interruption: &Interruption,
-) -> Box<dyn Spawner> {
-    if in_process {
-        return Box::new(InMemory);
-    }
-    Box::new(processes(nodes, limits, interruption).with_time(time))
-}
-
-/// Like [`spawner`], for a run whose failure the user sees. That saves the stacks of programs.
-pub fn spawner_with_stacks(
-    in_process: bool,
-    nodes: PathBuf,
-    limits: &WallLimits,
-    time: TimeMode,
-    interruption: &Interruption,
-) -> Box<dyn Spawner> {
-    if in_process {
-        return Box::new(InMemory);
-    }
-    Box::new(processes(nodes, limits, interruption).with_time(time).saving_stacks())
+/// Returns what starts nodes: in the master's memory, or as processes. Only the latter binds this thread to a CPU.
+pub fn spawner(in_process: bool, processes: impl FnOnce() -> Processes) -> Box<dyn Spawner> {
+    if in_process { Box::new(InMemory) } else { Box::new(processes()) }
 }
 
 /// Returns what starts nodes as processes of this program. They keep their files in the directory `nodes`.

@@ -13,7 +13,7 @@ use splitbrain_sim::experiment::{
 };
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, conclude, listen, print, read_source, scratch_directory, spawner, tell};
+use crate::common::{Extent, conclude, listen, print, processes, read_source, scratch_directory, spawner, tell};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -91,7 +91,8 @@ fn run_once(
     let (nodes, _removal) = scratch_directory(interruption)?;
     let nodes = nodes.path().join("nodes");
     let (statistics, stderr) = (Statistics::default(), Memory::default());
-    let spawner = spawner(arguments.in_process, nodes, &arguments.limits, TimeMode::Auto, interruption);
+    let spawner =
+        spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(TimeMode::Auto));
     let options = RunOptions {
         seed: arguments.seed,
         protocol: Some(protocol),

@@ -13,7 +13,7 @@ use splitbrain_record::TRACE;
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
 
 use crate::arguments::ReplayArguments;
-use crate::common::{listen, open_trace, print, prose, scratch_directory, spawner, tell};
+use crate::common::{listen, open_trace, print, processes, prose, scratch_directory, spawner, tell};
 
 /// Replays a recording, or the trace in a file or in the directory of a record. Prints whether the nodes behaved as
 /// before.
@@ -28,7 +28,8 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
         let file = open_trace(&path)?;
         let (nodes, _removal) = scratch_directory(&interruption)?;
         let folder = nodes.path().join("nodes");
-        let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, time, &interruption);
+        let mut spawner =
+            spawner(arguments.in_process, || processes(folder, &arguments.limits, &interruption).with_time(time));
         let result = cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {});
         fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
         Ok::<_, ToolError>(result)

@@ -26,8 +26,8 @@ use splitbrain_sim::experiment::{
 use crate::answers::broken_promise;
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::common::{
-    Extent, conclude, explain, is_standard_input, is_standard_output, listen, mode, read_source, remove_at_exit,
-    spawner_with_stacks, tell,
+    Extent, conclude, explain, is_standard_input, is_standard_output, listen, mode, processes, read_source,
+    remove_at_exit, spawner, tell,
 };
 use crate::memory::MemoryWatch;
 use crate::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
@@ -329,7 +329,9 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if arguments.snapshots.is_some() { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
-        spawner: spawner_with_stacks(arguments.in_process, nodes, &arguments.limits, arguments.time, &interruption),
+        spawner: spawner(arguments.in_process, || {
+            processes(nodes, &arguments.limits, &interruption).with_time(arguments.time).saving_stacks()
+        }),
         interruption,
         out: recording.out.clone(),
         err: Sink::new("standard error", standard_error())

@@ -28,8 +28,7 @@ use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, 
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, conclude, listen, open_trace, print_for_reader, processes, read_source, scratch_directory,
-    spawner_with_stacks, tell,
+    Extent, conclude, listen, open_trace, print_for_reader, processes, read_source, scratch_directory, spawner, tell,
 };
 use crate::picture_watch::PictureWatch;
 use crate::syscalls;
@@ -271,7 +270,9 @@ impl Viewer<'_> {
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
     fn spawner(&self, in_process: bool, nodes: PathBuf) -> Box<dyn Spawner> {
-        let correct = spawner_with_stacks(in_process, nodes, &self.arguments.limits, TimeMode::Auto, self.interruption);
+        let correct = spawner(in_process, || {
+            processes(nodes, &self.arguments.limits, self.interruption).with_time(TimeMode::Auto).saving_stacks()
+        });
         match planted_bug(self.arguments) {
             Some(bug) if in_process => bug.nodes(correct),
             Some(_) | None => correct,

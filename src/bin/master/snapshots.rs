@@ -15,7 +15,7 @@ use splitbrain_sim::experiment::{
 };
 
 use crate::arguments::RunArguments;
-use crate::common::{conclude, name_of, spawner, tell};
+use crate::common::{conclude, name_of, processes, spawner, tell};
 
 /// A run that has ended.
 pub struct FinishedRun<'a> {
@@ -131,7 +131,8 @@ impl FinishedRun<'_> {
         let nodes =
             (!in_process).then(TemporaryDirectory::new).transpose().map_err(SystemError::while_trying(attempt))?;
         let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
-        let spawner = spawner(in_process, path, &arguments.limits, arguments.time, interruption);
+        let spawner =
+            spawner(in_process, || processes(path, &arguments.limits, interruption).with_time(arguments.time));
         let options = RunOptions {
             seed: arguments.seed,
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),

@@ -17,7 +17,7 @@ use splitbrain_sim::cluster::Interruption;
 
 use crate::run::POLL_INTERVAL;
 
-/// A socket that only this user can open, because a client can read all of the user's files. Dropping it removes it.
+/// A socket that only this user can open, because a client can read all of the user's files. It is unlinked on drop.
 pub struct PrivateSocket {
     listener: UnixListener,
     path: PathBuf,
