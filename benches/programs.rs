@@ -116,6 +116,7 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
             seed: 1,
             incarnation: 0,
             step_limit_ms: 60_000,
+            loops: Vec::new(),
             file_times: "/dev/null".into(),
             options: Default::default(),
             network: None,

@@ -75,6 +75,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
         seed: 1,
         incarnation: 0,
         step_limit_ms: 1_000_000,
+        loops: Vec::new(),
         file_times: "/dev/null".into(),
         options: Default::default(),
         network: None,

@@ -9,6 +9,7 @@ use splitbrain_core::addresses::SHARED_ADDRESS;
 use splitbrain_core::base::{NodeDate, NodeName, Time};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::NodeOptions;
+use splitbrain_core::wire::loops::KnownLoop;
 use splitbrain_core::wire::program_disk::DiskSetup;
 
 use crate::config::RawPath;
@@ -31,6 +32,9 @@ pub struct SupervisorConfig {
     pub incarnation: u64,
     /// How long the program may compute without a ptrace stop, in real time.
     pub step_limit_ms: u64,
+    /// The spin loops that earlier attempts at this run have found.
+    #[serde(default)]
+    pub loops: Vec<KnownLoop>,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
     /// The inherited socket to `master debug`, if that looks at this node.

@@ -231,6 +231,7 @@ impl Launcher {
         };
         Ok(SupervisorConfig {
             debug_link,
+            loops: Vec::new(),
             name: self.name,
             now,
             date,

@@ -11,6 +11,7 @@ pub mod disk;
 pub mod envelope;
 pub mod error;
 pub mod json;
+pub mod loops;
 pub mod ports;
 pub mod printed;
 pub mod program_disk;

@@ -14,6 +14,7 @@ use crate::fault::Stall;
 use crate::gap::Gap;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
 use crate::wire::json::write_json;
+use crate::wire::loops::FoundLoop;
 use crate::wire::ports::{LastPacket, PortChange};
 use crate::wire::program_disk::{DiskCall, DiskLoss};
 
@@ -120,6 +121,8 @@ pub enum SupervisorEvent {
 pub enum Observation {
     /// A thread is in a loop without a syscall.
     SpinLoop(SpinLoop),
+    /// A thread waits in a loop that changes memory, and no breakpoint has counted its rounds.
+    FoundLoop(FoundLoop),
     /// The program has declared or evaluated an assertion. Each result of an assertion is reported once.
     Assertion(AssertionReport),
     /// The state of the file of assertions has changed.

@@ -16,7 +16,7 @@ use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskOutput;
 use splitbrain_core::wire::envelope::StepHeader;
-use splitbrain_core::wire::supervisor::Observation;
+use splitbrain_core::wire::supervisor::{Observation, SpinLoop};
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 
 use crate::cluster::disk::{DelayedEffect, DiskError, NodeState};
@@ -218,6 +218,9 @@ impl SimulatedCluster {
         for observation in std::mem::take(&mut supervisor.observations) {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
+                Observation::FoundLoop(found) => {
+                    self.conduct.note_spin_loop(name, SpinLoop::Preempted(found.description));
+                }
                 Observation::Assertion(report) => self.assertions.note(name, self.now, report),
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
