@@ -157,6 +157,7 @@ impl Clock {
             now: self.now,
             reads: 0,
             max_reads: FREE_POLLS,
+            next_sample: u64::MAX,
             node_offset: self.node_offset,
             blocks: self.polls.blocks,
             date_origin: self.date_origin,

@@ -40,6 +40,7 @@
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
+//! | `breakpoints.rs` | recognizes and hides the `int3` of `spin/` and `stalls/` |
 //! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
 //! | `sanitizers.rs` | turns off the leak check of AddressSanitizer |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
@@ -49,6 +50,7 @@
 mod abi;
 mod action;
 mod assertions;
+mod breakpoints;
 mod clock;
 mod code;
 mod cpu_time;

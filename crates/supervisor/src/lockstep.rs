@@ -81,6 +81,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.send()?;
             continue;
         };
+        supervisor.spin.step = step;
         if let Some(log) = &mut supervisor.syscall_log {
             log.step = step;
         }
@@ -108,6 +109,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
+        let loops = supervisor.spin.found_loops.drain(..).map(Observation::FoundLoop).chain(loops);
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
         let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
@@ -176,6 +178,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     let SupervisorConfig { name, now, date, incarnation, step_limit_ms, .. } = *config;
     let (mut supervisor, [input, output]) = Supervisor::new(name, incarnation, rng_seed, step_limit_ms)?;
     supervisor.options = config.options.clone();
+    (supervisor.spin.known_loops, supervisor.spin.step) = (config.loops.clone(), 1);
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());

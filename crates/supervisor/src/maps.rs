@@ -35,6 +35,10 @@ impl Mapping {
         Some(Self { addresses: address..end, access, file_id: format!("{device} {inode}"), inode, path, offset })
     }
 
+    pub fn file_name(&self) -> Option<&str> {
+        Some(self.path.as_deref()?.rsplit_once('/')?.1)
+    }
+
     pub fn is_shared(&self) -> bool {
         self.access.ends_with('s')
     }

@@ -115,6 +115,7 @@ impl Process {
         self.virtual_cwd.clone_from(&parent.virtual_cwd);
         self.entered_directory.clone_from(&parent.entered_directory);
         self.breakpoints = parent.breakpoints.forked();
+        self.spin.counting = parent.spin.counting.clone();
     }
 
     /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.
@@ -133,6 +134,13 @@ impl Process {
     /// Writes its `vdso_clock` to where its vDSO reads it.
     pub fn store_vdso_clock(&self) {
         self.vdso_clock.store(&self.memory, self.scratch + VDSO_DATA_OFFSET);
+    }
+
+    /// Stores its `vdso_clock`, with the read at which `spin/calibration.rs` takes the next sample.
+    pub fn schedule_sample(&mut self) {
+        let reads = self.spin.calibration.reads_per_sample(self.is_go);
+        self.vdso_clock.next_sample = self.vdso_clock.reads.saturating_add(reads);
+        self.store_vdso_clock();
     }
 
     /// Updates its `vdso_clock` with the reads that its vDSO has counted.

@@ -180,9 +180,13 @@ impl Registers {
 
     /// Returns the registers before a syscall by the `syscall` instruction at an address.
     pub fn about_to_call(mut self, number: i64, instruction: u64) -> Self {
-        /// This flag makes the CPU ignore a hardware breakpoint at the next instruction.
-        const RESUME_FLAG: u64 = 1 << 16;
         (self.0.rax, self.0.orig_rax, self.0.rip) = (number.cast_unsigned(), SKIP_SYSCALL, instruction);
+        self.past_debug_registers()
+    }
+
+    /// Makes the CPU ignore a hardware breakpoint at the next instruction.
+    pub fn past_debug_registers(mut self) -> Self {
+        const RESUME_FLAG: u64 = 1 << 16;
         self.0.eflags |= RESUME_FLAG;
         self
     }

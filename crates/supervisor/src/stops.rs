@@ -255,7 +255,7 @@ impl Supervisor {
     }
 
     /// Pauses a thread that busy-waits. It then continues with `result` in `rax`.
-    fn throttle(&mut self, tid: Tid, registers: Registers, stop: Stop, until: Nanoseconds, result: i64) {
+    pub fn throttle(&mut self, tid: Tid, registers: Registers, stop: Stop, until: Nanoseconds, result: i64) {
         let reason = WaitReason::Throttled { since: self.clock.now(), result };
         self.tasks[tid].interrupted = None;
         self.block(tid, registers, stop, reason, Some(until));

@@ -4,10 +4,12 @@
 //! a [`VdsoData`] in the scratch area. They count the reads, and fall back on the syscall when
 //! there are too many, so that the supervisor notices busy-waiting.
 
+use nix::libc;
 use object::{Object as _, ObjectSymbol as _};
 
 use crate::abi::{Address, field_address, plain_structs};
 use crate::memory::AddressSpace;
+use crate::registers::Registers;
 use crate::time::{MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 
 const MAX_VDSO_BYTES: usize = 1 << 14;
@@ -133,6 +135,19 @@ pub fn patch_vdso(memory: &AddressSpace, vdso: Address, data: Address) -> bool {
     true
 }
 
+/// If a replacement makes this syscall only because of its count of reads, returns the registers that start it again.
+pub fn interrupted_function(memory: &AddressSpace, syscall: &Registers) -> Option<Registers> {
+    let code = match (syscall.number(), syscall.args()[0]) {
+        (libc::SYS_clock_gettime, clock) if matches!(clock as u32, 0 | 1 | 4..=11) => CLOCK_GETTIME,
+        (libc::SYS_gettimeofday, 1..) => GETTIMEOFDAY,
+        _ => return None,
+    };
+    // Only a `ret` follows the syscall, and the address of the data is still loaded.
+    let mut registers = syscall.returning(0);
+    registers.0.rip = registers.0.rip.wrapping_sub(code.len() as u64 - 1);
+    (memory.peek_bytes(registers.0.rip, code.len()) == code).then_some(registers)
+}
+
 /// Puts code into the padding at the end of the vDSO's last page, if there is room. Returns its address.
 pub fn add_to_vdso(memory: &AddressSpace, vdso: Address, code: &[u8]) -> Option<Address> {
     // The section headers come last in the file. These are `e_shoff`, `e_shentsize` and `e_shnum`.
@@ -149,6 +164,8 @@ pub struct VdsoClock {
     /// How often the process has read this time, and how often it may without a syscall.
     pub reads: u64,
     pub max_reads: u64,
+    /// The count of reads at which `spin/calibration.rs` takes a sample.
+    pub next_sample: u64,
     /// Where this node's share of each microsecond starts.
     pub node_offset: Nanoseconds,
     /// How often threads had blocked when `max_reads` was set.
@@ -175,7 +192,7 @@ impl VdsoClock {
             monotonic_seconds: self.now / SECOND + UPTIME_SECONDS,
             monotonic_nanoseconds: self.now % SECOND,
             reads: self.reads,
-            max_reads: self.max_reads,
+            max_reads: self.max_reads.min(self.next_sample),
             node_offset: self.node_offset,
             realtime_seconds: date / SECOND,
             realtime_nanoseconds: date % SECOND,

@@ -24,6 +24,8 @@ use crate::process::proc_text;
 /// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
+/// The most that [`Trigger::not_before`] delays an interrupt, because not only probes need one.
+const MAX_INTERRUPT_DELAY: Duration = Duration::from_millis(80);
 /// A spin loop that gdb steps through uses almost no user CPU time, and would not be probed for long.
 const DEBUGGER_STOPS_PER_INTERRUPT: u64 = 5_000;
 
@@ -167,7 +169,9 @@ impl Watched {
         let is_urgent = self.is_over_limit
             || self.is_urgent.load(Ordering::Relaxed)
             || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT;
-        let is_due = |it: &mut Trigger| is_urgent || user_time >= it.not_before.max(run.user_time + it.after);
+        let latest = run.user_time + MAX_INTERRUPT_DELAY;
+        let is_due =
+            |it: &mut Trigger| is_urgent || user_time >= it.not_before.min(latest).max(run.user_time + it.after);
         // Sending fails only if the thread has exited.
         if status.is_some_and(|status| status.state == 'S') {
             log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");

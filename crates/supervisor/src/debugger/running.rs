@@ -72,8 +72,7 @@ impl Supervisor {
         self.stop_if_reached(tid);
         self.stop_if_step_is_blocked(tid);
         // A stall comes first. Otherwise it would hold the thread while gdb steps over its breakpoint.
-        if self.has_stall_breakpoint(tid, address) || self.debugger_mut().arrivals.insert(tid, address) == Some(address)
-        {
+        if self.has_breakpoint(tid, address) || self.debugger_mut().arrivals.insert(tid, address) == Some(address) {
             return;
         }
         let id = self.tasks[tid].virtual_tid.0;

@@ -7,11 +7,9 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use crate::abi::Address;
-use crate::spin::cycle::Cycle;
+use crate::spin::cycle::{Cycle, MAX_LAP_STEPS};
 use crate::spin::probe::{CpuState, Probe, ProbeEnd};
 
-/// The most instructions in a lap.
-const MAX_LAP_STEPS: usize = 200_000;
 /// The most hits that the search for an anchor may take, once there is a cycle.
 const MAX_SEARCH_HITS: usize = 20_000;
 /// For so many laps an anchor must be hit alike, if bookkeeping changes. An instruction of CPython that is
@@ -30,14 +28,7 @@ impl Probe<'_> {
     /// must recur within `max_hits`.
     pub fn prove(&mut self, max_hits: usize) -> Result<Cycle, ProbeEnd> {
         let address = self.state()?.general[0];
-        self.set_breakpoints(&[address]);
-        self.hits_left = max_hits;
-        // The first hit may come before the thread has executed anything.
-        self.next_hit()?;
-        // Most threads that compute fail here, before any memory is copied.
-        self.await_recurrence()?;
-        self.hits_left = 4 * max_hits;
-        let cycle = self.find_cycle()?;
+        let cycle = self.find_cycle_on(&[address], max_hits)?;
         let start = Landmark { count: cycle.states.len(), address };
         self.hits_left = MAX_SEARCH_HITS;
         let anchor = match self.known_anchor(start)? {
@@ -48,6 +39,17 @@ impl Probe<'_> {
         self.run_to(anchor)?;
         let cycle = self.find_cycle()?;
         self.go_to_least_state(cycle)
+    }
+
+    /// Finds a cycle at the last of the rarest instructions that a thread has passed.
+    pub fn find_cycle_on(&mut self, path: &[Address], max_hits: usize) -> Result<Cycle, ProbeEnd> {
+        self.hits_left = max_hits;
+        // The first hit may come before the thread has executed anything.
+        self.run_to(first_rarest(path.iter().rev(), &landmarks(path)).address)?;
+        // Most threads that compute fail here, before any memory is copied.
+        self.await_recurrence()?;
+        self.hits_left = 4 * max_hits;
+        self.find_cycle()
     }
 
     /// Returns the anchor of an earlier park, if a lap passes through its state. That saves the single steps.
@@ -73,10 +75,7 @@ impl Probe<'_> {
             return Ok(candidates[0].address);
         }
         // This differs between probes, so one that is not in every lap does not make all of them fail.
-        let is_rarest =
-            |address: &Address| candidates.binary_search(&Landmark { address: *address, ..candidates[0] }).is_ok();
-        let reference =
-            Landmark { address: path.into_iter().find(is_rarest).expect("a lap has a step"), ..candidates[0] };
+        let reference = first_rarest(path.iter(), &candidates);
         self.run_to(reference.address)?;
         for candidate in candidates {
             // One lap in thousands tries to specialize, which must not decide.
@@ -135,6 +134,11 @@ impl Probe<'_> {
         self.set_breakpoints(&[address]);
         self.next_hit().map(drop)
     }
+}
+
+fn first_rarest<'a>(path: impl Iterator<Item = &'a Address>, landmarks: &[Landmark]) -> Landmark {
+    let mut as_rarest = path.map(|address| Landmark { address: *address, ..landmarks[0] });
+    as_rarest.find(|it| landmarks.binary_search(it).is_ok()).expect("a path has a step")
 }
 
 /// Returns the instructions of a path, the best anchor first.

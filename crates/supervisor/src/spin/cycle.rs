@@ -2,16 +2,23 @@
 //!
 //! Equal registers prove nothing, since a loop may count in memory. Copying memory at every hit would
 //! be slow. So the words that are found to change are followed with the registers, and all memory is
-//! compared only when these have recurred.
+//! compared only when these have recurred. In a large process, all memory is the pages that a lap touches.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::abi::Address;
+use crate::abi::{Address, PAGE_BYTES};
 use crate::spin::probe::{CpuState, Probe, ProbeEnd};
 use crate::spin::snapshot::MemorySnapshot;
+use crate::spin::stepping::Stepper;
 
 /// How often memory is compared before a probe gives up.
 const MAX_COMPARISONS: usize = 4;
+/// How many more comparisons may end with the finding that a lap touches further pages.
+const MAX_PAGE_SEARCHES: usize = 4;
+/// The most instructions in a lap.
+pub const MAX_LAP_STEPS: usize = 200_000;
+/// The widest operand, apart from that of `xsave`, which is on the stack.
+const MAX_OPERAND_BYTES: u64 = 64;
 
 /// A cycle, at whose first state the thread is stopped.
 pub struct Cycle {
@@ -23,6 +30,8 @@ pub struct Cycle {
     pub words: BTreeSet<Address>,
     /// Whether the bookkeeping of CPython changes from lap to lap, so that laps may take different paths.
     pub has_bookkeeping: bool,
+    /// The pages that a lap touches, if `memory` has only those because the process is large.
+    pub touched_pages: Option<BTreeSet<Address>>,
 }
 
 impl Probe<'_> {
@@ -33,21 +42,50 @@ impl Probe<'_> {
 
     /// Runs a thread that has just hit the only breakpoint until all its state has recurred.
     pub fn find_cycle(&mut self) -> Result<Cycle, ProbeEnd> {
-        let (mut words, mut before) = (BTreeSet::new(), self.snapshot()?);
-        for _ in 0..MAX_COMPARISONS {
+        let (mut words, mut before) = (BTreeSet::new(), self.snapshot());
+        for _ in 0..MAX_COMPARISONS + if self.touched_pages.is_some() { MAX_PAGE_SEARCHES } else { 0 } {
             let lap = self.follow(&words)?;
-            let memory = self.snapshot()?;
+            let memory = self.snapshot();
             if let Some(states) = lap {
                 let changes = self.supervisor.visible_changes(self.tid, &before, &memory, states[0].general[1]);
                 let changes = changes.ok_or(ProbeEnd::NoCycle)?;
                 if changes.words.is_empty() {
-                    return Ok(Cycle { states, memory, words, has_bookkeeping: changes.has_bookkeeping });
+                    if self.finds_new_pages(states.len())? {
+                        before = self.snapshot();
+                        continue;
+                    }
+                    let (has_bookkeeping, touched_pages) = (changes.has_bookkeeping, self.touched_pages.clone());
+                    return Ok(Cycle { states, memory, words, has_bookkeeping, touched_pages });
                 }
                 words.extend(changes.words.iter().map(|word| word.address));
             }
             before = memory;
         }
         Err(ProbeEnd::NoCycle)
+    }
+
+    /// In a large process, steps through a lap of so many hits. Returns whether it touches pages that were not compared.
+    fn finds_new_pages(&mut self, mut hits: usize) -> Result<bool, ProbeEnd> {
+        let Some(mut pages) = self.touched_pages.clone() else { return Ok(false) };
+        let (tid, known) = (self.tid, pages.len());
+        self.without_breakpoint(|supervisor, site| {
+            let mut stepper = Stepper::new(tid, site, false)?;
+            let start = stepper.next_address();
+            for _ in 0..MAX_LAP_STEPS {
+                let instruction = stepper.step(supervisor)?;
+                for address in instruction.accessed.into_iter().flatten().chain([instruction.position.stack]) {
+                    pages.extend(
+                        [address, address.wrapping_add(MAX_OPERAND_BYTES - 1)].map(|it| it & !(PAGE_BYTES - 1)),
+                    );
+                }
+                hits -= usize::from(stepper.next_address() == start);
+                if hits == 0 {
+                    return Ok(());
+                }
+            }
+            Err(ProbeEnd::NoCycle)
+        })?;
+        Ok(self.touched_pages.insert(pages).len() > known)
     }
 
     /// Runs until the registers and `words` are as at an earlier hit. Returns the states on the way, if that is the hit
@@ -76,7 +114,7 @@ impl Probe<'_> {
             if candidate == 0 {
                 continue;
             }
-            let memory = self.snapshot()?;
+            let memory = self.snapshot();
             let changes = || self.supervisor.visible_changes(self.tid, &cycle.memory, &memory, least.general[1]);
             if candidate == best || changes().ok_or(ProbeEnd::NoCycle)?.words.first().is_some_and(|it| it.new < it.old)
             {

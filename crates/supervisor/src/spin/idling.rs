@@ -82,6 +82,7 @@ impl Supervisor {
     /// Notes that a thread has stopped at a syscall.
     pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
         self.tasks[tid].spin.tsc_reads = 0;
+        self.end_calibration(tid, number);
         if !IDLE_SYSCALLS.contains(&number) {
             (self.tasks[tid].spin.idle, self.tasks[tid].spin.lock_waits) = Default::default();
         }
@@ -91,7 +92,8 @@ impl Supervisor {
     fn idle_spinner(&self, tid: Tid) -> Option<Idle> {
         let thread = self.tasks.thread(tid)?;
         let process = &self.tasks[thread.pid].spin;
-        thread.spin.idle.filter(|idle| thread.spin.is_poller || process.was_preempted || !idle.needs_time)
+        let has_loop = process.was_preempted || !process.counting.loops.is_empty();
+        thread.spin.idle.filter(|idle| thread.spin.is_poller || has_loop || !idle.needs_time)
     }
 
     /// Wakes the threads whose loops the turn of a thread may have ended.

@@ -1,4 +1,4 @@
-//! Parks a thread that waits in a loop without a syscall, such as `while not done: pass`.
+//! Parks or pauses a thread that waits in a loop without a syscall, such as `while not done: pass`.
 //!
 //! Only one thread runs at a time, so such a loop would never end. It has no stop that comes in
 //! every run, and real time must not decide where it is preempted. But a loop that only waits is a
@@ -12,7 +12,14 @@
 //!    wakes at a signal, or after another thread of the node has run.
 //! 4. The breakpoint stays at the anchor, as the thread's *site*. Hits of it come in every run, so a
 //!    park there needs no proof, and mostly compares only the pages that are known to change.
-//! 5. A thread without a cycle is preempted at the step limit, and the master warns of that.
+//!
+//! A loop that also counts has no cycle, and the rounds that it has made cannot be undone.
+//!
+//! 1. An *examination* steps through it, sees that it only waits, and reports its *place*.
+//! 2. The master starts the run again. A breakpoint at the place now counts from the first round on.
+//! 3. The thread *pauses* after a fixed number of hits and steps, if these show the same.
+//!
+//! A thread in any other loop is preempted at the step limit, and the master warns of that.
 //!
 //! # Files, in reading order
 //! | file | job |
@@ -25,17 +32,24 @@
 //! | `pacing.rs` | how often probes and checks happen, and how long idle threads wait |
 //! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
 //! | `snapshot.rs`, `cpython.rs` | compare memory |
+//! | `stepping.rs`, `waiting.rs` | observe what a loop compares, and decide whether it waits |
+//! | `discovery.rs`, `counting.rs` | find a loop without a cycle, and pause it in the next attempt |
+//! | `calibration.rs` | lets time pass in a loop that times ever more work |
 //! | `runtimes.rs` | the options with which the loops of Java and Node.js are cycles |
-//! | `syscall_loops.rs` | paces the loops that repeat a syscall without progress |
+//! | `syscall_loops.rs`, `event_loops.rs` | pace the loops that repeat a syscall without progress |
 //! | `backtrace.rs` | says where a loop is |
 //!
-//! Deliberately missing: a decoder of instructions, so any thread that runs wakes all parked ones;
+//! Deliberately missing: watchpoints on what a loop reads, so any thread that runs wakes all parked ones;
 //! and loops with a syscall that passes the filter, which count as having no cycle.
 
 mod anchor;
 mod backtrace;
+mod calibration;
+mod counting;
 mod cpython;
 mod cycle;
+mod discovery;
+mod event_loops;
 mod fairness;
 mod idling;
 mod pacing;
@@ -45,4 +59,6 @@ pub mod running;
 mod runtimes;
 mod snapshot;
 pub mod state;
+mod stepping;
 mod syscall_loops;
+mod waiting;

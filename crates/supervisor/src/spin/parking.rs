@@ -1,10 +1,11 @@
 //! Parks a thread that is in a cycle, and preempts one that has none.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use splitbrain_core::wire::supervisor::SpinLoop;
 
-use crate::abi::PAGE_BYTES;
+use crate::abi::{Address, PAGE_BYTES};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
@@ -41,7 +42,10 @@ impl Supervisor {
         let is_set = self.tasks[tid].spin.site.is_some_and(|old| old.address == site.address)
             || set_debug_registers(tid, &[], Some(site.address)).is_ok();
         self.tasks[tid].spin.site = is_set.then_some(site);
-        let has_changed_memory = self.remember_memory(tid, cycle, scope);
+        let has_changed_memory = match &cycle.touched_pages {
+            Some(pages) => self.remember_touched_pages(tid, pages, state[1]),
+            None => self.remember_memory(tid, cycle, scope),
+        };
         let spin = &mut self.tasks.process_of_mut(tid).spin;
         spin.known_states.retain(|known| *known != state);
         spin.known_states.push_front(state);
@@ -95,6 +99,24 @@ impl Supervisor {
         has_changed
     }
 
+    /// Does the same in a large process. Its parked threads can see a change only in the pages that their loops touch.
+    fn remember_touched_pages(&mut self, tid: Tid, pages: &BTreeSet<Address>, stack: Address) -> bool {
+        let pid = self.tasks[tid].pid;
+        let spin = &self.tasks[pid].spin;
+        let changes = self.visible_changes(tid, &spin.hot_memory, &self.snapshot_hot_pages(tid), stack);
+        let starts_over = !spin.is_large || spin.hot_pages.union(pages).count() > MAX_HOT_PAGES;
+        let has_changed = starts_over || changes.is_none_or(|it| !it.words.is_empty());
+        let spin = &mut self.tasks[pid].spin;
+        if starts_over {
+            // The next parks are full checks, which find the pages of the other loops.
+            (spin.hot_pages, spin.memory, spin.checks) = Default::default();
+        }
+        spin.is_large = true;
+        spin.hot_pages.extend(pages);
+        self.tasks[pid].spin.hot_memory = self.snapshot_hot_pages(tid);
+        self.tasks.blocked_on(&Channel::Memory).into_iter().any(|other| has_changed || self.tasks[other].pid != pid)
+    }
+
     /// Blocks a thread that has no cycle, wherever real time has stopped it.
     pub(super) fn preempt(&mut self, tid: Tid) -> io::Result<()> {
         let was_preempted = self.tasks.process_of(tid).spin.was_preempted;
@@ -108,15 +130,20 @@ impl Supervisor {
         if is_looping && !std::mem::replace(&mut self.tasks[tid].spin.is_reported, true) {
             self.report_loop(tid, SpinLoop::Preempted)?;
         }
+        self.pause_loop(tid, false)
+    }
+
+    /// Blocks a thread in a loop without a cycle, for some time or until another thread has run.
+    pub(super) fn pause_loop(&mut self, tid: Tid, has_worked: bool) -> io::Result<()> {
         let deadline = self.count_pause(tid, true);
-        self.block_spinning(tid, false, Some(deadline))?;
+        self.block_spinning(tid, has_worked, Some(deadline))?;
         // It may have changed memory, but must not wake threads that would wake it in turn.
         self.wake_spinners(|idle| !idle.needs_time);
         Ok(())
     }
 
     /// Returns whether nothing in the node could end a loop of the running thread.
-    fn is_only_thread(&self) -> bool {
+    pub(super) fn is_only_thread(&self) -> bool {
         self.tasks.tids().len() == 1 && self.timers.next().is_none() && self.cpu_timers.is_empty()
     }
 

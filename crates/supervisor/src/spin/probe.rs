@@ -3,6 +3,7 @@
 //! The breakpoints are debug registers, which leave memory as it is. Where the host has none, single
 //! steps stand in for them. Any syscall ends a probe, since a loop with one is not known to be a cycle.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
@@ -71,6 +72,8 @@ pub struct Probe<'a> {
     pub supervisor: &'a mut Supervisor,
     pub tid: Tid,
     scope: MemoryScope,
+    /// In a large process, the pages that the loop is known to touch. They stand for all memory.
+    pub touched_pages: Option<BTreeSet<Address>>,
     /// The addresses at which it stops.
     breakpoints: Vec<Address>,
     has_debug_registers: bool,
@@ -87,6 +90,7 @@ impl<'a> Probe<'a> {
             supervisor,
             tid,
             scope: MemoryScope::All,
+            touched_pages: None,
             breakpoints: Vec::new(),
             has_debug_registers: true,
             is_at_site: false,
@@ -154,8 +158,8 @@ impl<'a> Probe<'a> {
         for _ in 0..2 {
             match self.supervisor.await_event(self.tid, until.into(), Some(trigger))? {
                 trap @ TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) => {
-                    let is_of_stalls = self.supervisor.is_at_breakpoint(self.tid)?;
-                    return if is_of_stalls { Err(ProbeEnd::Event(trap)) } else { Ok(trap) };
+                    let is_counted = self.supervisor.is_at_breakpoint(self.tid)?;
+                    return if is_counted { Err(ProbeEnd::Event(trap)) } else { Ok(trap) };
                 }
                 TraceEvent::Interrupt if !self.supervisor.watchdog.is_over_limit() => {}
                 event => return Err(ProbeEnd::Event(event)),
@@ -175,14 +179,32 @@ impl<'a> Probe<'a> {
         self.supervisor.tasks.process_of(self.tid).memory.peek(address)
     }
 
-    pub fn snapshot(&self) -> Result<MemorySnapshot, ProbeEnd> {
-        match self.scope {
-            MemoryScope::All => {
-                let pages = written_pages(self.tid).ok_or(ProbeEnd::NoCycle)?;
-                Ok(MemorySnapshot::of(self.supervisor.memory(self.tid), &pages))
-            }
-            MemoryScope::HotPages => Ok(self.supervisor.snapshot_hot_pages(self.tid)),
+    pub fn snapshot(&mut self) -> MemorySnapshot {
+        if self.scope == MemoryScope::HotPages {
+            return self.supervisor.snapshot_hot_pages(self.tid);
         }
+        let is_large = self.touched_pages.is_some() || self.supervisor.tasks.process_of(self.tid).spin.is_large;
+        let written = if is_large { None } else { written_pages(self.tid) };
+        let pages = written.unwrap_or_else(|| self.touched_pages.get_or_insert_default().iter().copied().collect());
+        MemorySnapshot::of(self.supervisor.memory(self.tid), &pages)
+    }
+
+    /// Runs `work` without the breakpoint at which the thread is. The thread is there again if that succeeds.
+    /// `work` gets the address at which it has to stop.
+    pub fn without_breakpoint<T>(
+        &mut self,
+        work: impl FnOnce(&mut Supervisor, Option<Address>) -> Result<T, ProbeEnd>,
+    ) -> Result<T, ProbeEnd> {
+        let (own, foreign_site) =
+            if self.is_at_site { (Vec::new(), None) } else { (self.breakpoints.clone(), self.site()) };
+        // These fail if the host has no debug registers, or the thread has been killed.
+        let _ = set_debug_registers(self.tid, &[], None);
+        let result = work(self.supervisor, foreign_site);
+        let _ = set_debug_registers(self.tid, &own, self.site());
+        if result.is_ok() {
+            Registers::of(self.tid)?.past_debug_registers().store(self.tid)?;
+        }
+        result
     }
 }
 

@@ -13,6 +13,7 @@ use splitbrain_sys::{thread_cpu_time, user_cpu_time};
 use crate::action::Resume;
 use crate::ids::Tid;
 use crate::registers::Registers;
+use crate::spin::discovery::LoopSearch;
 use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, probe_backoff};
 use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
 use crate::spin::state::Site;
@@ -68,10 +69,12 @@ impl Supervisor {
     }
 
     fn await_stop_or_park(&mut self, tid: Tid, first: Resumption) -> io::Result<Option<ThreadStop>> {
-        let (mut event, mut failed_probes) = (self.await_event(tid, first, Some(self.trigger(tid)))?, 0);
+        self.begin_counting(tid);
+        let mut event = self.await_event(tid, first, Some(self.trigger(tid)))?;
+        let (mut failed_probes, mut search) = (0, None);
         loop {
             let sequel = match event {
-                TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes)?,
+                TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes, &mut search)?,
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_breakpoint(tid)? => {
                     self.on_breakpoint(tid)?
                 }
@@ -80,10 +83,11 @@ impl Supervisor {
                 }
                 TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
                     let syscall = Registers::of(tid)?;
-                    if !self.handle_if_uncounted(tid, &syscall)? {
-                        return Ok(Some(ThreadStop::Syscall(syscall)));
+                    match self.sampled_read(tid, &syscall) {
+                        Some(repeated) => self.on_sampled_read(tid, repeated)?,
+                        None if self.handle_if_uncounted(tid, &syscall)? => Sequel::Resume,
+                        None => return Ok(Some(ThreadStop::Syscall(syscall))),
                     }
-                    Sequel::Resume
                 }
                 TraceEvent::Stop(status) => return Ok(Some(ThreadStop::Other(status))),
             };
@@ -143,7 +147,12 @@ impl Supervisor {
         }
     }
 
-    fn on_interrupt(&mut self, tid: Tid, failed_probes: &mut u32) -> io::Result<Sequel> {
+    fn on_interrupt(
+        &mut self,
+        tid: Tid,
+        failed_probes: &mut u32,
+        search: &mut Option<Box<LoopSearch>>,
+    ) -> io::Result<Sequel> {
         let registers = Registers::of(tid)?;
         if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
             if let Resume::WithRegisters(rewound) = self.restart_at_once(tid, registers, transferred) {
@@ -152,8 +161,13 @@ impl Supervisor {
             return Ok(Sequel::Resume);
         }
         let (pid, mut sequel) = (self.tasks[tid].pid, Sequel::Resume);
-        let is_due = user_cpu_time(pid) >= Some(self.tasks[pid].spin.next_probe);
-        let may_probe = is_due && registers.number() < 0 && !self.watchdog.is_over_limit();
+        let now = self.user_time_of(tid);
+        let search = search.get_or_insert_with(|| Box::new(LoopSearch::new(now)));
+        let may_follow = registers.number() < 0 && !self.watchdog.is_over_limit();
+        if may_follow && now >= search.next_examination && !self.is_only_thread() {
+            return self.examine_loop(tid, search, now).or_else(|end| self.after_probe(tid, end));
+        }
+        let may_probe = may_follow && now >= self.tasks[pid].spin.next_probe;
         if may_probe {
             sequel = self.probe(tid, hits_per_probe(*failed_probes))?;
             *failed_probes += 1;
@@ -164,6 +178,10 @@ impl Supervisor {
             return self.preempt(tid).map(|()| Sequel::EndTurn);
         }
         Ok(sequel)
+    }
+
+    pub(super) fn user_time_of(&self, tid: Tid) -> Duration {
+        user_cpu_time(self.tasks[tid].pid).unwrap_or_default()
     }
 
     fn probe(&mut self, tid: Tid, max_hits: usize) -> io::Result<Sequel> {
@@ -211,7 +229,7 @@ impl Supervisor {
         self.after_probe(tid, end)
     }
 
-    fn after_probe(&self, tid: Tid, end: ProbeEnd) -> io::Result<Sequel> {
+    pub(super) fn after_probe(&self, tid: Tid, end: ProbeEnd) -> io::Result<Sequel> {
         match end {
             ProbeEnd::NoCycle => Ok(Sequel::Resume),
             // Without the probe there would have been no such stop.

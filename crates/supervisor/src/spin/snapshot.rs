@@ -8,9 +8,10 @@ use crate::abi::{Address, PAGE_BYTES};
 use crate::ids::Tid;
 use crate::memory::UserMemory;
 
-/// A process with more written memory, or with larger writable mappings, gets no proof.
-const MAX_PAGES: usize = (512 << 20) / PAGE;
-const MAX_MAPPED_BYTES: u64 = 64 << 30;
+/// A process with more written memory, or with larger writable mappings, is *large*. Single steps then find the
+/// pages that a loop touches sooner than all can be copied.
+const MAX_PAGES: usize = (32 << 20) / PAGE;
+const MAX_MAPPED_BYTES: u64 = 4 << 30;
 /// Longer buffers would come from `mmap`, and cost a fault for each page.
 const MAX_RUN_PAGES: usize = 16;
 const PAGE: usize = PAGE_BYTES as usize;
@@ -94,9 +95,12 @@ pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
                     pages.push(start + (index * PAGE) as u64);
                 }
             }
+            if pages.len() > MAX_PAGES {
+                return None;
+            }
         }
     }
-    (pages.len() <= MAX_PAGES).then_some(pages)
+    Some(pages)
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -148,10 +152,9 @@ mod tests {
     }
 
     #[test]
-    fn the_written_pages_of_this_process_include_its_stack() {
-        let local = std::hint::black_box(1_u8);
-        let page = (&raw const local).addr() as u64 / PAGE_BYTES * PAGE_BYTES;
-        let pages = written_pages(Tid::from_raw(std::process::id().cast_signed())).unwrap();
-        assert!(pages.contains(&page));
+    fn a_process_that_has_written_much_memory_is_large() {
+        let memory = std::hint::black_box(vec![1_u8; (MAX_PAGES + 2) * PAGE]);
+        assert_eq!(written_pages(Tid::from_raw(std::process::id().cast_signed())), None);
+        drop(memory);
     }
 }

@@ -2,9 +2,12 @@
 //!
 //! Only the fields that say so depend on real time. They decide when a probe happens, never its result.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 use std::time::Duration;
 
+use splitbrain_core::wire::loops::{FoundLoop, KnownLoop};
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::abi::Address;
@@ -12,6 +15,7 @@ use crate::ids::Tid;
 use crate::run_queue::Ticket;
 use crate::spin::pacing::CheckSchedule;
 use crate::spin::snapshot::MemorySnapshot;
+use crate::spin::waiting::WaitLoop;
 use crate::time::Nanoseconds;
 
 /// The general-purpose registers that a loop can change. The instruction pointer is first, then the stack pointer.
@@ -32,6 +36,11 @@ pub struct NodeSpin {
     /// How many loops have been described, and those of which the master has not been told.
     pub described_loops: usize,
     pub unreported_loops: Vec<SpinLoop>,
+    /// The loops without a cycle, and those of which the master has not been told.
+    pub known_loops: Vec<KnownLoop>,
+    pub found_loops: Vec<FoundLoop>,
+    /// The number of the current step.
+    pub step: u64,
 }
 
 #[derive(Default)]
@@ -40,7 +49,10 @@ pub struct ProcessSpin {
     pub known_states: VecDeque<GeneralRegisters>,
     /// All its memory at the last park that has compared all.
     pub memory: MemorySnapshot,
-    /// The pages that have changed between such parks, and their content at the last park.
+    /// Whether it has been parked with too much memory to compare all.
+    pub is_large: bool,
+    /// The pages that have changed between such parks, or that the loops of a large process touch, and their content at
+    /// the last park.
     pub hot_pages: BTreeSet<Address>,
     pub hot_memory: MemorySnapshot,
     pub checks: CheckSchedule,
@@ -49,6 +61,52 @@ pub struct ProcessSpin {
     pub next_probe: Duration,
     /// Whether one of its threads has been preempted in real time, so that the run may not repeat anyway.
     pub was_preempted: bool,
+    pub counting: LoopCounting,
+    pub calibration: Calibration,
+    pub is_cpython: OnceCell<bool>,
+}
+
+/// The known loops in an address space.
+#[derive(Clone, Default)]
+pub struct LoopCounting {
+    pub breakpoints: BTreeMap<Address, LoopBreakpoint>,
+    /// The indices of the known loops that have been looked up in its mappings, and whether there are new mappings.
+    pub searched: BTreeSet<usize>,
+    pub has_new_code: bool,
+    /// The loops in which its threads have waited, the latest first.
+    pub loops: VecDeque<Rc<CountedLoop>>,
+}
+
+#[derive(Clone, Copy)]
+pub struct LoopBreakpoint {
+    /// The original code from there on.
+    pub code: [u8; 16],
+    pub is_set: bool,
+}
+
+pub struct CountedLoop {
+    pub wait: WaitLoop,
+    pub anchor: Address,
+    /// The hits, and then the single steps, that a thread takes before it pauses.
+    pub min_hits: u64,
+    pub min_steps: usize,
+}
+
+/// The samples of a process that reads the clock. A syscall resets all but their total.
+#[derive(Default)]
+pub struct Calibration {
+    pub samples: u64,
+    pub samples_in_a_row: u64,
+    pub reads_by_syscall: u64,
+    pub last_samples: [Vec<u32>; 2],
+    pub work: Option<GrowingWork>,
+}
+
+/// The number in a sample that says how much work a round does.
+pub struct GrowingWork {
+    pub index: usize,
+    pub amount: u32,
+    pub pauses: u32,
 }
 
 #[derive(Default)]
@@ -58,6 +116,12 @@ pub struct ThreadSpin {
     pub idle: Option<Idle>,
     pub lock_waits: LockWaits,
     pub syscall_loop: SyscallLoop,
+    pub event_loop: EventLoop,
+    /// Its hits of known loops since its last stop.
+    pub hits: u64,
+    /// Whether it pauses in a known loop, and whether its last stop was such a pause.
+    pub is_paused_in_loop: bool,
+    pub has_woken_in_loop: bool,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
     /// How often it has read the TSC since its last intercepted syscall or pause.
@@ -87,6 +151,18 @@ pub struct SyscallLoop {
     /// How many syscalls in a row have asked about paths, and the last of these paths.
     pub lookups: u64,
     pub last_path: Option<Vec<u8>>,
+}
+
+/// How a thread uses `epoll_wait`.
+#[derive(Debug, Default)]
+pub struct EventLoop {
+    /// How often in a row it has found nothing with a zero timeout, and how often it has paused for that.
+    pub empty_polls: u64,
+    pub pauses: u64,
+    /// The deadline of its last wait with a timeout.
+    pub last_deadline: Option<Nanoseconds>,
+    /// Whether it has once polled until a timer was due.
+    pub rounds_down: bool,
 }
 
 /// The breakpoint that stays in a thread's last cycle.

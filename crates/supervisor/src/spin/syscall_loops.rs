@@ -52,6 +52,7 @@ impl Supervisor {
         if self.tasks.thread(tid).is_none() || IDLE_SYSCALLS.contains(&syscall.number()) {
             return action;
         }
+        let action = self.pace_event_loop(tid, syscall, action);
         let repeats_lookup = self.repeats_lookup(tid, syscall);
         let (now, state) = (self.clock.now(), &mut self.tasks[tid].spin.syscall_loop);
         match &action {
@@ -87,6 +88,23 @@ impl Supervisor {
                 }),
             ),
             _ => Throttle { until, result: 0 },
+        }
+    }
+
+    fn pace_event_loop(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
+        let is_epoll = [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&syscall.number());
+        let is_event_loop = is_epoll && !self.tasks.process_of(tid).is_go;
+        let thread = &mut self.tasks[tid];
+        match action {
+            // How often a wait is retried depends on the kernel.
+            Block(..) if thread.interrupted.is_some() => action,
+            Block(reason, deadline) if is_event_loop => {
+                Block(reason, thread.spin.event_loop.pace(self.clock.now(), deadline))
+            }
+            _ => {
+                thread.spin.event_loop.end_polling();
+                action
+            }
         }
     }
 

@@ -7,7 +7,6 @@ use std::io;
 use std::rc::Rc;
 
 use nix::libc;
-use nix::sys::ptrace;
 use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
@@ -21,9 +20,6 @@ use crate::stalls::sites::sites_in;
 use crate::stalls::state::{Breakpoints, CodeSite};
 use crate::state::Supervisor;
 use crate::tracing::{Sequel, Signal, TraceEvent, Until, WaitStatus};
-
-/// With this flag an instruction does not trigger a debug register of `spin/` a second time.
-const RESUME_FLAG: u64 = 1 << 16;
 
 impl Supervisor {
     /// Numbers a new thread. With the second one its process gets breakpoints.
@@ -89,48 +85,8 @@ impl Supervisor {
         }
     }
 
-    /// Returns whether a thread has got its `SIGTRAP` from a breakpoint of ours.
-    pub fn is_at_breakpoint(&self, tid: Tid) -> io::Result<bool> {
-        let sites = &self.tasks.process_of(tid).breakpoints.sites;
-        Ok(!sites.is_empty()
-            && ptrace::getsiginfo(tid.as_pid())?.si_code == libc::SI_KERNEL
-            && sites.contains_key(&Registers::of(tid)?.0.rip.wrapping_sub(1)))
-    }
-
-    pub fn has_stall_breakpoint(&self, tid: Tid, address: Address) -> bool {
-        let process = self.tasks.process_of(tid);
-        process.breakpoints.sites.contains_key(&address) && process.memory.peek(address) == Some(INT3)
-    }
-
-    /// Reads memory as far as it is mapped, and as it would be without stalls.
-    pub fn read_without_breakpoints(&self, tid: Tid, start: Address, length: usize) -> Vec<u8> {
-        let process = self.tasks.process_of(tid);
-        let mut bytes = process.memory.peek_bytes(start, length);
-        for (address, site) in process.breakpoints.sites.range(start..start + bytes.len() as u64) {
-            let byte = &mut bytes[(address - start) as usize];
-            if *byte == INT3 {
-                *byte = site.first_byte;
-            }
-        }
-        bytes
-    }
-
-    /// Takes back a breakpoint that the step into a signal handler has executed, because the signal was ignored or
-    /// blocked. The thread hits it again when it continues.
-    pub fn undo_breakpoint(&self, tid: Tid) -> io::Result<()> {
-        if self.is_at_breakpoint(tid)? {
-            let mut registers = Registers::of(tid)?;
-            registers.0.rip -= 1;
-            registers.store(tid)?;
-        }
-        Ok(())
-    }
-
-    /// Holds a thread that [is at a breakpoint](Self::is_at_breakpoint), or lets it execute the instruction there.
-    pub fn on_breakpoint(&mut self, tid: Tid) -> io::Result<Sequel> {
-        let mut registers = Registers::of(tid)?;
-        registers.0.rip -= 1;
-        registers.0.eflags |= RESUME_FLAG;
+    /// Holds a thread at a breakpoint, or lets it execute the instruction there. `registers` are those before it.
+    pub fn on_stall_breakpoint(&mut self, tid: Tid, registers: Registers) -> io::Result<Sequel> {
         let address = registers.0.rip;
         let site = Rc::clone(&self.tasks.process_of(tid).breakpoints.sites[&address]);
         let is_counted = self.tasks[tid].stalls.counted.remove(&address);

@@ -25,7 +25,7 @@ pub struct CodeSite {
 /// The sites in an address space. A site stays known without its `int3`, because a child may have inherited that.
 #[derive(Clone, Default)]
 pub struct Breakpoints {
-    pub(super) sites: BTreeMap<Address, Rc<CodeSite>>,
+    pub sites: BTreeMap<Address, Rc<CodeSite>>,
     /// The mappings that have been searched: their addresses, and the ids of their files.
     pub(super) searched: Vec<(Range<Address>, String)>,
     /// How many threads the process has created.

@@ -133,7 +133,8 @@ impl Supervisor {
 
     fn log_entry(&mut self, tid: Tid, syscall: &Registers) {
         let is_restart = self.pending_syscall(tid).is_some_and(|it| it.registers.has_same_rip_and_rsp(syscall));
-        if is_restart || (syscall.number(), syscall.args()[0]) == (libc::SYS_arch_prctl, ARCH_SET_CPUID) {
+        let traps_cpuid = (syscall.number(), syscall.args()[0]) == (libc::SYS_arch_prctl, ARCH_SET_CPUID);
+        if is_restart || traps_cpuid || self.sampled_read(tid, syscall).is_some() {
             return;
         }
         let thread = self.tasks[tid].virtual_tid;

@@ -15,7 +15,7 @@ use crate::wait::{Channel, WaitReason};
 pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, result, ..] = syscall.args();
     let cpu_clock = supervisor.cpu_clock(tid, ClockId::from_arg(clock))?;
-    let pause = supervisor.count_clock_read(tid);
+    let pause = supervisor.count_clock_read(tid, syscall);
     let extra = supervisor.tasks.process_of(tid).vdso_clock.extra_nanoseconds();
     let time = match cpu_clock {
         Some(cpu_clock) => {
@@ -40,7 +40,7 @@ pub fn gettimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
     let memory = supervisor.memory(tid);
     memory.write_optional(time, &Timeval::from_nanoseconds(supervisor.clock.read(ClockId::REALTIME)))?;
     memory.write_optional(zone, &Timezone::zeroed())?;
-    Ok(return_after(supervisor.count_clock_read(tid), 0))
+    Ok(return_after(supervisor.count_clock_read(tid, syscall), 0))
 }
 
 pub fn time(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -72,7 +72,7 @@ pub fn getrusage(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
         _ => return Err(Errno::INVAL),
     };
     supervisor.memory(tid).write(result, &Rusage { ru_utime: Timeval::from_nanoseconds(time), ..Rusage::zeroed() })?;
-    Ok(return_after(supervisor.clock.count_empty_polls(1), 0))
+    Ok(return_after(supervisor.clock.count_empty_polls(1).max(supervisor.pace_calibration(tid, syscall)), 0))
 }
 
 pub fn nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -125,18 +125,18 @@ impl Supervisor {
         let process = self.tasks.process_of_mut(tid);
         if process.vdso_clock.now != self.clock.now() {
             process.vdso_clock = self.clock.for_vdso();
-            process.store_vdso_clock();
+            process.schedule_sample();
         }
     }
 
     /// Counts a read by syscall together with those of the vDSO. Returns the end of a pause, if the
     /// thread has to make one.
-    fn count_clock_read(&mut self, tid: Tid) -> Option<Nanoseconds> {
+    fn count_clock_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
         let process = self.tasks.process_of_mut(tid);
         process.load_vdso_reads();
         let pause = self.clock.count_read(&mut process.vdso_clock);
         process.store_vdso_clock();
-        pause.map(|until| self.pace_polling(tid, until))
+        pause.map(|until| self.pace_polling(tid, until)).max(self.pace_calibration(tid, syscall))
     }
 
     /// Reads a relative timeout, which may be null, and returns its deadline.

@@ -1,0 +1,156 @@
+//! Lets time pass in a loop that multiplies its work until the clock shows a difference, as the start of .NET does.
+//!
+//! Computing takes no time, so the work would grow without end. Every few reads of the clock, the thread's registers
+//! and the top of its stack are sampled. A number there that grows by a constant factor, with no syscall in between,
+//! is the amount of work. The samples count as no stop, so other programs keep their schedule.
+//!
+//! Deliberately missing: amounts on the heap, as in Python, and factors that are no whole numbers.
+
+use std::io;
+
+use nix::libc;
+
+use crate::ids::Tid;
+use crate::registers::Registers;
+use crate::spin::state::{Calibration, GrowingWork};
+use crate::state::Supervisor;
+use crate::time::{MILLISECOND, Nanoseconds};
+use crate::tracing::Sequel;
+use crate::vdso::interrupted_function;
+use crate::wait::Stop;
+
+const SAMPLED_STACK_BYTES: usize = 512;
+/// Programs mostly calibrate at their start, so the first samples of a process are closer together.
+const EARLY_SAMPLES: u64 = 128;
+const READS_PER_EARLY_SAMPLE: u64 = 4;
+/// A round has one to four reads, so all samples are at the same one.
+const READS_PER_SAMPLE: u64 = 12;
+/// A loop with more samples and no syscall only polls the clock.
+const MAX_SAMPLES_IN_A_ROW: u64 = 32;
+/// Backoffs double too, but stop below this.
+const MIN_WORK: u32 = 1 << 18;
+/// The pauses double, from a millisecond to about a minute.
+const MAX_PAUSES: u32 = 16;
+
+impl Calibration {
+    /// Returns after how many reads the next sample is taken.
+    pub fn reads_per_sample(&self, is_go: bool) -> u64 {
+        match self.work {
+            Some(_) => 1,
+            None if self.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW => u64::MAX,
+            None if self.samples < EARLY_SAMPLES => READS_PER_EARLY_SAMPLE,
+            // Its scheduler reads the clock so often that samples would cost a tenth of a run.
+            None if is_go => u64::MAX,
+            None => READS_PER_SAMPLE,
+        }
+    }
+
+    /// Adds a sample. Returns how long the thread pauses, if so.
+    fn add(&mut self, sample: Vec<u32>) -> Option<Nanoseconds> {
+        self.samples += 1;
+        self.samples_in_a_row += 1;
+        if let Some(work) = &mut self.work {
+            // The first pause may have come between two rounds.
+            if work.pauses == 1 || work.pauses < MAX_PAUSES && sample.get(work.index) >= Some(&work.amount) {
+                work.pauses += 1;
+                return Some(MILLISECOND << (work.pauses - 1));
+            }
+            *self = Self::default();
+        }
+        let [first, second] = std::mem::take(&mut self.last_samples);
+        let amounts = first.iter().zip(&second).zip(&sample);
+        let index = amounts.map(|((first, second), third)| [*first, *second, *third]).position(is_growing);
+        self.work = index.map(|index| GrowingWork { index, amount: sample[index], pauses: 1 });
+        self.last_samples = [second, sample];
+        self.work.is_some().then_some(MILLISECOND)
+    }
+}
+
+fn is_growing([first, second, third]: [u32; 3]) -> bool {
+    let factor = second.checked_div(first).unwrap_or(0);
+    first > 1
+        && factor >= 4
+        && third >= MIN_WORK
+        && first * factor == second
+        && second.checked_mul(factor) == Some(third)
+}
+
+impl Supervisor {
+    /// Returns whether the vDSO makes this syscall only for a sample, and if so, the registers that repeat the read.
+    pub fn sampled_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Registers> {
+        let process = self.tasks.process_of_mut(tid);
+        let repeated = interrupted_function(&process.memory, syscall)?;
+        process.load_vdso_reads();
+        (process.vdso_clock.reads < process.vdso_clock.max_reads).then_some(repeated)
+    }
+
+    pub(super) fn on_sampled_read(&mut self, tid: Tid, repeated: Registers) -> io::Result<Sequel> {
+        let pause = self.sample_work(tid, &repeated);
+        self.tasks.process_of_mut(tid).schedule_sample();
+        match pause {
+            Some(until) => self.throttle(tid, repeated, Stop::SyscallExit, until, 0),
+            None => repeated.store(tid)?,
+        }
+        Ok(if pause.is_some() { Sequel::EndTurn } else { Sequel::Resume })
+    }
+
+    /// Counts a read of a clock without the vDSO. Returns the end of a pause, if the thread has to make one.
+    pub fn pace_calibration(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
+        let process = self.tasks.process_of_mut(tid);
+        let calibration = &mut process.spin.calibration;
+        calibration.reads_by_syscall += 1;
+        let is_due = calibration.reads_by_syscall.is_multiple_of(calibration.reads_per_sample(process.is_go));
+        if is_due { self.sample_work(tid, syscall) } else { None }
+    }
+
+    fn sample_work(&mut self, tid: Tid, Registers(registers): &Registers) -> Option<Nanoseconds> {
+        let process = self.tasks.process_of_mut(tid);
+        let libc::user_regs_struct { rbx, rbp, r12, r13, r14, r15, rsp, .. } = *registers;
+        // Go calls the vDSO on another stack.
+        let stack = process.memory.peek_bytes(if process.is_go { r12 } else { rsp }, SAMPLED_STACK_BYTES);
+        let mut sample = [rbx, rbp, r12, r13, r14, r15].map(|value| value as u32).to_vec();
+        sample.extend(stack.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
+        process.spin.calibration.add(sample).map(|pause| self.clock.deadline_in(pause))
+    }
+
+    /// Notes a syscall. Any but a read of a clock ends the loop.
+    pub(super) fn end_calibration(&mut self, tid: Tid, number: i64) {
+        let process = self.tasks.process_of_mut(tid);
+        let calibration = &mut process.spin.calibration;
+        if [libc::SYS_clock_gettime, libc::SYS_gettimeofday, libc::SYS_getrusage].contains(&number) {
+            return;
+        }
+        let had_given_up = calibration.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW;
+        // Threads that poll the clock pass the GIL around.
+        if had_given_up && number == libc::SYS_futex {
+            return;
+        }
+        *calibration = Calibration { samples: calibration.samples, ..Calibration::default() };
+        if had_given_up {
+            process.load_vdso_reads();
+            process.schedule_sample();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pauses_ms(amounts: &[u32]) -> Vec<u64> {
+        let mut calibration = Calibration::default();
+        amounts.iter().map(|amount| calibration.add(vec![7, *amount]).unwrap_or(0) / MILLISECOND).collect()
+    }
+
+    #[test]
+    fn pauses_double_until_the_work_starts_anew() {
+        assert_eq!(pauses_ms(&[100, 10_000, 1_000_000, 1_000_000, 10_000_000, 10, 1_000]), [0, 0, 1, 2, 4, 0, 0]);
+    }
+
+    #[test]
+    fn small_constant_linear_and_irregular_amounts_cause_no_pause() {
+        for amounts in [[4, 64, 1_024], [1 << 20; 3], [1 << 20, 2 << 20, 3 << 20], [100, 10_000, 1_000_001], [0; 3]] {
+            assert_eq!(pauses_ms(&amounts), [0; 3]);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Paces an event loop that rounds its timeout down, and so polls through the last fraction of a millisecond.
+//!
+//! Loops also call `epoll_wait` with a zero timeout between pieces of work. So the pauses begin only near a deadline,
+//! and add up to at most two milliseconds.
+
+use crate::spin::state::EventLoop;
+use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
+
+/// So many empty polls in a row take no time: at first, and once the loop is known to round down.
+const FREE_POLLS: u64 = 1_000;
+const FREE_POLLS_WHEN_ROUNDING: u64 = 16;
+/// The default timer slack of Linux.
+const PAUSE: Nanoseconds = 50 * MICROSECOND;
+
+impl EventLoop {
+    /// Returns the deadline of an `epoll_wait` that has found nothing.
+    pub fn pace(&mut self, now: Nanoseconds, deadline: Option<Nanoseconds>) -> Option<Nanoseconds> {
+        if deadline != Some(now) {
+            self.end_polling();
+            self.last_deadline = deadline;
+            return deadline;
+        }
+        self.empty_polls += 1;
+        let is_near_deadline = self.last_deadline.is_some_and(|last| last.abs_diff(now) <= MILLISECOND);
+        let is_due = match self.rounds_down {
+            true => self.empty_polls > FREE_POLLS_WHEN_ROUNDING,
+            false => self.empty_polls > FREE_POLLS && is_near_deadline,
+        };
+        if !is_due || self.pauses * PAUSE >= 2 * MILLISECOND {
+            return deadline;
+        }
+        self.pauses += 1;
+        Some(now + PAUSE)
+    }
+
+    /// Notes that the thread does something else.
+    pub fn end_polling(&mut self) {
+        // Time has ended the loop if the last poll was a pause.
+        self.rounds_down |= self.pauses > 0 && self.empty_polls == FREE_POLLS + self.pauses;
+        (self.empty_polls, self.pauses) = (0, 0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns how many polls it takes until a timer is due, and how late that is noticed.
+    fn await_timer(event_loop: &mut EventLoop, mut now: Nanoseconds, due: Nanoseconds) -> (u64, Nanoseconds) {
+        let mut polls = 0;
+        while now < due {
+            now = event_loop.pace(now, Some(now + (due - now) / MILLISECOND * MILLISECOND)).unwrap();
+            polls += 1;
+        }
+        (polls, now - due)
+    }
+
+    #[test]
+    fn only_the_first_timer_costs_many_polls() {
+        let mut event_loop = EventLoop::default();
+        assert_eq!(await_timer(&mut event_loop, 0, 10_990 * MICROSECOND), (1_021, 10 * MICROSECOND));
+        assert_eq!(await_timer(&mut event_loop, 11 * MILLISECOND, 21_100 * MICROSECOND), (19, 0));
+    }
+
+    #[test]
+    fn polls_between_pieces_of_work_take_no_time() {
+        let mut event_loop = EventLoop::default();
+        event_loop.pace(0, Some(100 * MILLISECOND));
+        assert!((0..5 * FREE_POLLS).all(|_| event_loop.pace(MILLISECOND, Some(MILLISECOND)) == Some(MILLISECOND)));
+    }
+}

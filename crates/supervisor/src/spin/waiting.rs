@@ -1,0 +1,285 @@
+//! Tells a loop that waits from one that computes, by a window of its instructions. It touches no tracee.
+//!
+//! A computation ends by itself, so it moves through memory, or compares something that changes: a counter with its
+//! bound, or a hash with its target. In a loop that waits, every address and every comparison recurs, whatever it
+//! counts on the side. The only exception is a counter that moves away from its bound, or is very far from it.
+//!
+//! This is no proof: a search for 30 heads in a row looks like a wait. Such a thread is paused too often, which is
+//! slow, but a schedule that Linux allows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::abi::Address;
+
+/// The lengths of windows. Each is four times as long as the one before.
+pub const WINDOWS: [usize; 4] = [1 << 10, 1 << 12, 1 << 14, MAX_WINDOW];
+const MAX_WINDOW: usize = 1 << 16;
+/// A bound that is so many instructions away is not reached within the default step limit.
+const HORIZON: i128 = 500_000_000_000;
+/// With more values of one instruction that neither recur nor count, no longer window is tried.
+const MAX_IRREGULAR_VALUES: usize = 64;
+/// One instruction of an interpreter compares all counters of a loop in turn.
+const MAX_COUNTERS: usize = 8;
+/// Fewer values may rise by chance.
+const MIN_COUNTER_VALUES: usize = 8;
+/// With fewer, the ends of the window could decide which instruction is the anchor.
+const MIN_ANCHOR_HITS: usize = 64;
+
+/// An instruction in one frame. The stack pointer tells the levels of a recursion apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CodePosition {
+    pub stack: Address,
+    pub address: Address,
+}
+
+/// How far a comparison is from its other result.
+#[derive(Clone, Copy, Debug)]
+pub struct Margin {
+    pub difference: i128,
+    /// Set in a test for equality, which a counter also meets after it has wrapped around.
+    pub modulus: Option<i128>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct ExecutedInstruction {
+    pub position: CodePosition,
+    /// The addresses of its operands in memory.
+    pub accessed: [Option<Address>; 2],
+    /// The comparison on which it depends.
+    pub margin: Option<Margin>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ValueKind {
+    Address,
+    Margin { modulus: Option<i128> },
+}
+
+type ValueSource = (CodePosition, ValueKind);
+
+impl ExecutedInstruction {
+    fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> {
+        let address = (ValueKind::Address, self.accessed[0].unwrap_or_default().into());
+        let margin = self.margin.map(|it| (ValueKind::Margin { modulus: it.modulus }, it.difference));
+        std::iter::once(address).chain(margin).map(|(kind, value)| ((self.position, kind), value))
+    }
+}
+
+#[derive(Debug)]
+pub enum LoopKind {
+    Waits(WaitLoop),
+    Computes,
+    /// A longer window may tell.
+    Unclear,
+}
+
+/// All that a loop does while it waits.
+#[derive(Debug, Default)]
+pub struct WaitLoop {
+    recurring: BTreeSet<(ValueSource, i128)>,
+    /// The comparisons of its counters.
+    counters: BTreeSet<ValueSource>,
+    /// Within so many instructions everything has recurred.
+    pub lap_steps: usize,
+    /// For how many instructions the youngest counter has moved away from its bound.
+    pub counter_age: Option<i128>,
+}
+
+/// Where in a window a value occurs.
+struct Occurrences {
+    first: usize,
+    last: usize,
+    longest_gap: usize,
+}
+
+/// How many instructions a counter is away from its bound, in the future and in the past.
+struct Trend {
+    remaining: Option<i128>,
+    age: Option<i128>,
+}
+
+pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
+    let (mut found, mut changing) = (WaitLoop::default(), BTreeMap::<_, Vec<_>>::new());
+    for ((source, value), seen) in occurrences(window) {
+        if seen.last - seen.first >= window.len() / 4 {
+            found.recurring.insert((source, value));
+            found.lap_steps = found.lap_steps.max(seen.longest_gap);
+        } else {
+            changing.entry(source).or_default().push((seen.first, value));
+        }
+    }
+    let mut is_unclear = false;
+    for (source, mut values) in changing {
+        values.sort_unstable();
+        let Some(trends) = trends_of(source.1, &values) else {
+            if values.len() > MAX_IRREGULAR_VALUES {
+                return LoopKind::Computes;
+            }
+            is_unclear = true;
+            continue;
+        };
+        for Trend { remaining, age } in trends {
+            match remaining {
+                // A short inner loop may only delay the next check.
+                Some(steps) if steps < MAX_WINDOW as i128 / 4 => is_unclear = true,
+                Some(..HORIZON) => return LoopKind::Computes,
+                _ => found.counter_age = found.counter_age.into_iter().chain(age).min(),
+            }
+        }
+        found.counters.insert(source);
+    }
+    if is_unclear { LoopKind::Unclear } else { LoopKind::Waits(found) }
+}
+
+fn occurrences(window: &[ExecutedInstruction]) -> BTreeMap<(ValueSource, i128), Occurrences> {
+    let mut all = BTreeMap::new();
+    for (step, instruction) in window.iter().enumerate() {
+        for value in instruction.values() {
+            let seen = all.entry(value).or_insert(Occurrences { first: step, last: step, longest_gap: 0 });
+            (seen.longest_gap, seen.last) = (seen.longest_gap.max(step - seen.last), step);
+        }
+    }
+    all
+}
+
+/// Splits values, each with the step at which it first occurs, into those of counters.
+fn trends_of(kind: ValueKind, values: &[(usize, i128)]) -> Option<Vec<Trend>> {
+    let ValueKind::Margin { modulus } = kind else { return None };
+    // An inner loop has started again within the window.
+    let restarts = |pair: &[(usize, i128)]| pair[0].1.abs() <= 1 && pair[1].1.abs() > MIN_COUNTER_VALUES as i128;
+    if values.windows(2).any(restarts) {
+        return Some(vec![Trend { remaining: Some(0), age: None }]);
+    }
+    (1..=MAX_COUNTERS.min(values.len() / MIN_COUNTER_VALUES)).find_map(|counters| {
+        let of_counter = |index| values[index..].iter().copied().step_by(counters).collect::<Vec<_>>();
+        (0..counters).map(|index| trend_of(&of_counter(index), modulus)).collect()
+    })
+}
+
+fn trend_of(values: &[(usize, i128)], modulus: Option<i128>) -> Option<Trend> {
+    let [(first_step, first), (_, second), .., (last_step, last)] = *values else { return None };
+    let changes = || values.windows(2).map(|pair| pair[1].1 - pair[0].1);
+    let steps_for = |distance: i128| distance * (last_step - first_step) as i128 / (last - first).abs();
+    if changes().all(|change| change.signum() == last.signum()) {
+        let remaining = modulus.map(|modulus| steps_for(modulus - last.abs()));
+        return Some(Trend { remaining, age: Some(steps_for(last.abs())) });
+    }
+    let is_linear = changes().all(|change| change == second - first);
+    is_linear.then(|| Trend { remaining: Some(steps_for(last.abs())), age: None })
+}
+
+impl WaitLoop {
+    /// Returns whether a thread that has executed this instruction may still be waiting here.
+    pub fn includes(&self, instruction: &ExecutedInstruction) -> bool {
+        instruction.values().all(|value| self.recurring.contains(&value) || self.counters.contains(&value.0))
+    }
+
+    /// Returns whether a later window shows the same loop. One that compares `i / 1000` has moved on.
+    pub fn is_continued_by(&self, later: &Self) -> bool {
+        let sources = |values: BTreeSet<&(ValueSource, i128)>| values.iter().map(|it| it.0).collect::<BTreeSet<_>>();
+        // A rare value may be missing from either window, but none may have replaced another.
+        sources(self.recurring.difference(&later.recurring).collect())
+            .is_disjoint(&sources(later.recurring.difference(&self.recurring).collect()))
+    }
+}
+
+/// Returns the instruction at which a thread pauses, if the window is long enough to tell: the first of the most
+/// frequent ones in the outermost frame. There, the functions that the loop calls hold no lock.
+pub fn anchor_of(window: &[ExecutedInstruction]) -> Option<Address> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    let outermost = window.iter().map(|it| it.position.stack).max()?;
+    for instruction in window.iter().filter(|it| it.position.stack == outermost) {
+        *counts.entry(instruction.position.address).or_default() += 1;
+    }
+    let most = *counts.values().max()?;
+    let is_long_enough = most >= MIN_ANCHOR_HITS || window.len() == MAX_WINDOW;
+    let tolerance = (most / 12).max(1);
+    counts.into_iter().find(|(_, count)| is_long_enough && count + tolerance >= most).map(|(address, _)| address)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(stack: Address, address: Address) -> ExecutedInstruction {
+        ExecutedInstruction { position: CodePosition { stack, address }, accessed: [None; 2], margin: None }
+    }
+
+    fn comparing(modulus: Option<i128>, margin_in_round: impl Fn(i128) -> i128) -> LoopKind {
+        let margin = |round| Some(Margin { difference: margin_in_round(round), modulus });
+        classify(&Vec::from_iter((0..1_024).map(|round| ExecutedInstruction { margin: margin(round), ..at(0, 1) })))
+    }
+
+    fn scrambled(round: i128) -> i128 {
+        (round + 1_000).pow(5) % 1_000_000_007
+    }
+
+    #[test]
+    fn a_loop_waits_if_no_comparison_gets_anywhere() {
+        let loops: [fn(i128) -> i128; 6] = [
+            |_| 1,
+            |round| round % 50 - 49,
+            |round| scrambled(round) % 3,
+            |round| 5 + round,
+            |round| round - 2 * HORIZON,
+            |round| 5 + round + round % 2 * 9_000,
+        ];
+        for (index, margins) in loops.into_iter().enumerate() {
+            assert!(matches!(comparing(None, margins), LoopKind::Waits(_)), "loop {index}");
+        }
+    }
+
+    #[test]
+    fn bounds_and_searches_are_computations() {
+        let loops: [fn(i128) -> i128; 6] = [
+            |round| round - 10_000_000_000,
+            |round| 1_000_000 - round / 4,
+            |round| round * round - (1 << 62),
+            scrambled,
+            |round| if round % 10 == 0 { round - 1_000_000 } else { round % 10 },
+            |round| if round % 2 == 0 { round + 5 } else { round - 1_000_000 },
+        ];
+        for (index, margins) in loops.into_iter().enumerate() {
+            assert!(matches!(comparing(None, margins), LoopKind::Computes), "loop {index}");
+        }
+        assert!(matches!(comparing(Some(1 << 32), |round| 5 + round), LoopKind::Computes));
+    }
+
+    #[test]
+    fn an_inner_loop_or_a_rare_value_needs_a_longer_window() {
+        let loops: [fn(i128) -> i128; 3] = [
+            |round| round - 2_000,
+            |round| (round + 1_500) % 2_000 - 1_999,
+            |round| (round + 1).trailing_zeros().into(),
+        ];
+        for (index, margins) in loops.into_iter().enumerate() {
+            assert!(matches!(comparing(None, margins), LoopKind::Unclear), "loop {index}");
+        }
+    }
+
+    #[test]
+    fn a_scan_of_memory_is_a_computation() {
+        let scan = (0..1_024).map(|address| ExecutedInstruction { accessed: [Some(address), None], ..at(0, 1) });
+        assert!(matches!(classify(&Vec::from_iter(scan)), LoopKind::Computes));
+    }
+
+    #[test]
+    fn a_value_that_changes_between_two_windows_is_progress() {
+        let [LoopKind::Waits(first), LoopKind::Waits(same), LoopKind::Waits(other)] =
+            [7, 7, 6].map(|margin| comparing(None, |_| margin))
+        else {
+            panic!("a constant comparison waits")
+        };
+        assert!(first.is_continued_by(&same) && !first.is_continued_by(&other));
+    }
+
+    #[test]
+    fn the_anchor_is_the_same_wherever_a_window_begins() {
+        let two_rounds = [at(9, 30), at(1, 2), at(1, 2), at(9, 20), at(9, 10), at(9, 30), at(1, 2), at(9, 20)];
+        let path = two_rounds.repeat(200);
+        for start in 0..two_rounds.len() {
+            assert_eq!(anchor_of(&path[start..][..1_021]), Some(20));
+        }
+        assert_eq!(anchor_of(&path[..100]), None);
+    }
+}
