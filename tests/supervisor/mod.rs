@@ -62,6 +62,8 @@ mod syscall_log;
 #[cfg(target_arch = "x86_64")]
 mod syscall_loops;
 #[cfg(target_arch = "x86_64")]
+mod variables;
+#[cfg(target_arch = "x86_64")]
 mod waits;
 #[cfg(target_arch = "x86_64")]
 mod wrong_programs;

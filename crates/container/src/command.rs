@@ -8,6 +8,8 @@ use std::{env, io};
 
 use splitbrain_host::platform::platform;
 
+use crate::program_variables::program_variable;
+
 /// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory, so
 /// that they start sooner. Guards do not get them, because programs of users would inherit them.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
@@ -58,7 +60,7 @@ pub fn exec_program(words: &[String], prepare: impl Fn(&mut Command) -> &mut Com
         return error;
     }
     // glibc gives a script without `#!` to the shell, and musl does not.
-    let search_path = if words[0].contains('/') { None } else { env::var_os("PATH") }.unwrap_or_default();
+    let search_path = if words[0].contains('/') { None } else { program_variable("PATH") }.unwrap_or_default();
     match env::split_paths(&search_path).map(|directory| directory.join(&words[0])).find(|file| file.is_file()) {
         Some(script) => prepare(Command::new("/bin/sh").arg(script).args(&words[1..])).exec(),
         None => error,

@@ -6,6 +6,7 @@
 //! - `config.rs` passes a helper process its configuration, such as that in `supervisor_config.rs`.
 //!   `debug_link.rs` connects a supervisor to `master debug`.
 //!   `stack_files.rs` carries stacks back to the master.
+//! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -26,6 +27,7 @@ mod node_namespaces;
 mod node_user;
 mod private_folders;
 mod process_tree;
+mod program_variables;
 mod removal;
 mod stack_files;
 mod supervisor_config;
@@ -46,6 +48,7 @@ pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;
 pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, leads_to_machine};
 pub use process_tree::{Orphans, follow_parent};
+pub use program_variables::{escape_variable, program_variable, unescape_variables};
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
 pub use supervisor_config::{AdapterCommands, DiskConfig, NetworkConfig, SupervisorConfig};

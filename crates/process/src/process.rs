@@ -14,7 +14,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_container::{
-    DeviceConfig, FOLDER_OF_NODES, NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, node_command,
+    DeviceConfig, FOLDER_OF_NODES, NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, escape_variable,
+    node_command,
 };
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::log_target::PROCESSES;
@@ -562,7 +563,7 @@ impl Processes {
             variables.push(("TERM".to_owned(), "dumb".to_owned()));
         }
         if !words.is_empty() {
-            variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
+            variables.extend(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
             let directory = match &program.folder {
                 WorkingDirectory::Copy(Some(inside)) => Some(data.join(fill_in(inside)).display().to_string()),
                 other => other.path().map(fill_in),
@@ -712,7 +713,7 @@ impl Processes {
             NodeNamespaces { name: self.hosts.services.name_of(name), shared, device, ..NodeNamespaces::default() };
         if name.is_server() {
             command.args(program.words.iter().map(fill_in));
-            command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
+            command.envs(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
         }
         StartedNode::start(&namespaces, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }

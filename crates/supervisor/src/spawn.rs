@@ -19,7 +19,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
     EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, exec_program, keep_capabilities, node_command,
-    not_started, restrict_socket_families_of_tracee,
+    not_started, program_variable, restrict_socket_families_of_tracee, unescape_variables,
 };
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
@@ -172,7 +172,7 @@ impl Supervisor {
         };
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("traced").arg(serde_json::to_string(&profile)?).arg("--").args(argv);
-        if profile.has_stalls && std::env::var_os(GO_THREADS.0).is_none() {
+        if profile.has_stalls && program_variable(GO_THREADS.0).is_none() {
             command.envs([GO_THREADS]);
         }
         if let Some(directory) = &directory {
@@ -205,7 +205,7 @@ impl Supervisor {
 
     /// Searches `PATH`, as `execvp` does in `directory`.
     fn find_executable(&self, name: &str, directory: Option<&Path>) -> Option<PathBuf> {
-        let search_path = if name.contains('/') { ".".into() } else { std::env::var_os("PATH")? };
+        let search_path = if name.contains('/') { ".".into() } else { program_variable("PATH")? };
         let candidates =
             std::env::split_paths(&search_path).map(|it| directory.unwrap_or(".".as_ref()).join(it).join(name));
         candidates.map(|path| self.path_on_host(&path, LastLink::Follow)).find(|file| file.is_file())
@@ -219,10 +219,11 @@ impl Supervisor {
 pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
     become_tracee(profile)?;
     let error = exec_program(argv, |command| {
+        unescape_variables(command);
         // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
         command.env_remove("PYTHONHASHSEED");
         let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
-        command.envs(defaults.filter(|(variable, _)| std::env::var_os(variable).is_none()))
+        command.envs(defaults.filter(|(variable, _)| program_variable(variable).is_none()))
     });
     Err(not_started(&argv[0], &error))
 }

@@ -45,6 +45,7 @@ use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
 use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
+use crate::program_variables::unescape_variables;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";
@@ -332,7 +333,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         return reap_orphans();
     };
     // The pipe stays open as long as `started` lives, so a program that reads commands waits, as in virtual time.
-    let started = Command::new(program).args(arguments).stdin(Stdio::piped()).spawn();
+    let started = unescape_variables(&mut Command::new(program)).args(arguments).stdin(Stdio::piped()).spawn();
     let started = started.map_err(|error| not_started(program, &error))?;
     let program = i32::try_from(started.id()).expect("a process id");
     let status = loop {

@@ -43,6 +43,7 @@ use crate::linux::host_errors::{is_refusal, while_trying};
 use crate::linux::namespaces::{enter_new_namespaces, map_ids, start_loopback};
 use crate::linux::socket_filter::restrict_socket_families;
 use crate::process_tree::exit_status;
+use crate::program_variables::escape_variable;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
 pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
@@ -57,7 +58,7 @@ pub struct Sandbox {
     pub folders: Option<SandboxFolders>,
     /// The directory in which the program begins, as it sees that.
     pub working_folder: PathBuf,
-    /// Environment variables in addition to those of this process.
+    /// Environment variables in addition to those of this process. They override `env=`.
     pub variables: Vec<(String, String)>,
     /// What the program may use.
     pub limits: ResourceLimits,
@@ -161,7 +162,12 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
 
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
     confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
-    let error = exec_program(words, |command| command.envs(sandbox.variables.iter().cloned()));
+    let error = exec_program(words, |command| {
+        for (name, value) in &sandbox.variables {
+            command.env(name, value).env_remove(escape_variable(name));
+        }
+        command
+    });
     Err(not_started(&words[0], &error))
 }
 
