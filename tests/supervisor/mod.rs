@@ -48,6 +48,8 @@ mod run_lines;
 mod sanitizers;
 mod setup;
 #[cfg(target_arch = "x86_64")]
+mod socket_buffers;
+#[cfg(target_arch = "x86_64")]
 mod socket_sequences;
 #[cfg(target_arch = "x86_64")]
 mod sockets;

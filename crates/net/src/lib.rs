@@ -52,7 +52,7 @@ mod wire;
 
 pub use calls::{Queue, SocketSummary};
 pub use message::{ReadRequest, ReadResult, WriteRequest};
-pub use options::{Direction, OptionValue};
+pub use options::{CORE_BUFFER_BYTES, Direction, OptionValue};
 pub use packet::{Hop, OutgoingPacket};
 pub use routes::{ETHERNET_MTU, LOOPBACK_MTU};
 pub use sockaddr::{Family, sockaddr_of};

@@ -13,6 +13,8 @@ use crate::time::Nanoseconds;
 
 /// The default and the limit of a buffer: `rmem_default`, `rmem_max` and their counterparts for sending.
 pub const CORE_BUFFER_BYTES: i32 = 212_992;
+pub const MIN_SEND_BUFFER_BYTES: i32 = 4_608;
+pub const MIN_RECEIVE_BUFFER_BYTES: i32 = 2_304;
 
 /// An option that holds an integer.
 #[derive(Clone, Copy, Debug)]
@@ -43,8 +45,12 @@ const fn option(level: i32, name: i32, default: i32, rule: Rule) -> IntegerOptio
 }
 
 /// Linux doubles the size of a buffer, to allow for its own overhead.
+pub fn forced_buffer_size(wanted: i32, minimum: i32) -> i32 {
+    (wanted.clamp(0, i32::MAX / 2) * 2).max(minimum)
+}
+
 fn buffer_size(wanted: i32, minimum: i32) -> Option<i32> {
-    Some((wanted.cast_unsigned().min(CORE_BUFFER_BYTES.cast_unsigned()).cast_signed() * 2).max(minimum))
+    Some(forced_buffer_size(wanted.cast_unsigned().min(CORE_BUFFER_BYTES.cast_unsigned()).cast_signed(), minimum))
 }
 
 /// Rounds a number of seconds up to the time of a retransmission of the SYN-ACK.
@@ -73,8 +79,8 @@ integer_options! {
         KEEPALIVE = flag(SOL_SOCKET, SO_KEEPALIVE);
         URGENT_INLINE = flag(SOL_SOCKET, SO_OOBINLINE);
         /// 0 until it is set. The default depends on the socket. A datagram leaves at once, and needs no buffer.
-        SEND_BUFFER = option(SOL_SOCKET, SO_SNDBUF, 0, Rule::Convert(|size| buffer_size(size, 4_608)));
-        RECEIVE_BUFFER = option(SOL_SOCKET, SO_RCVBUF, 0, Rule::Convert(|size| buffer_size(size, 2_304)));
+        SEND_BUFFER = option(SOL_SOCKET, SO_SNDBUF, 0, Rule::Convert(|size| buffer_size(size, MIN_SEND_BUFFER_BYTES)));
+        RECEIVE_BUFFER = option(SOL_SOCKET, SO_RCVBUF, 0, Rule::Convert(|size| buffer_size(size, MIN_RECEIVE_BUFFER_BYTES)));
         LOW_WATER = option(SOL_SOCKET, SO_RCVLOWAT, 1, Rule::Convert(|it| Some(if it < 0 { i32::MAX } else { it.max(1) })));
         TIMESTAMP = flag(SOL_SOCKET, SO_TIMESTAMP);
         TIMESTAMP_NANOSECONDS = flag(SOL_SOCKET, SO_TIMESTAMPNS);
@@ -162,6 +168,8 @@ pub struct OptionValue<'a> {
     pub length: usize,
     /// As much of the start of the value as is readable. No option needs more than [`Self::MAX_BYTES`].
     pub bytes: &'a [u8],
+    /// Whether the program may force the size of a buffer.
+    pub is_from_root: bool,
 }
 
 /// The options of a socket. An accepted socket gets a copy of its listener's.

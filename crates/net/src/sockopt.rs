@@ -147,7 +147,13 @@ impl Socket {
             _ => value.integer()?,
         };
         let (option, number) = match (level, name) {
-            // These need capabilities that no node has, or sysctls that are off.
+            (SOL_SOCKET, libc::SO_SNDBUFFORCE) if value.is_from_root => {
+                (option::SEND_BUFFER, option::forced_buffer_size(number, option::MIN_SEND_BUFFER_BYTES))
+            }
+            (SOL_SOCKET, libc::SO_RCVBUFFORCE) if value.is_from_root => {
+                (option::RECEIVE_BUFFER, option::forced_buffer_size(number, option::MIN_RECEIVE_BUFFER_BYTES))
+            }
+            // These need capabilities that the program lacks, or sysctls that are off.
             (SOL_SOCKET, libc::SO_DEBUG) if number == 0 => return Ok(()),
             (SOL_SOCKET, libc::SO_DEBUG) => return Err(Errno::ACCESS),
             (SOL_SOCKET, libc::SO_MARK | libc::SO_SNDBUFFORCE | libc::SO_RCVBUFFORCE) => return Err(Errno::PERM),

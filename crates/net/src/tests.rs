@@ -99,7 +99,7 @@ impl World {
 
     fn set(&mut self, node: usize, socket: SocketId, options: &[(i32, i32, i32)]) {
         for (level, name, value) in options {
-            let value = OptionValue { length: 4, bytes: &value.to_ne_bytes() };
+            let value = OptionValue { length: 4, bytes: &value.to_ne_bytes(), is_from_root: false };
             self.stacks[node].set_option(socket, (*level, *name), value).unwrap();
         }
     }

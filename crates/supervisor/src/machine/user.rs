@@ -17,6 +17,11 @@ impl Supervisor {
         self.options.user.as_deref().map(|name| NodeUser { name })
     }
 
+    /// Returns whether the script has named root. A uid of 0 that comes from the master does not count.
+    pub fn is_root(&self) -> bool {
+        self.user().is_some_and(|user| user.id() == 0)
+    }
+
     /// Returns the uid and gid of a file of the host. A named user owns every file: the kernel would report
     /// which ones belong to whoever runs the master.
     pub fn owner_of(&self, file: &Metadata) -> [u32; 2] {

@@ -158,7 +158,8 @@ fn setsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errn
     let length = usize::try_from(length as i32).map_err(|_| Errno::INVAL)?;
     let bytes = supervisor.memory(call.tid).read_prefix(value, length.min(OptionValue::MAX_BYTES));
     supervisor.network_mut().has_used_linger |= (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_LINGER);
-    supervisor.stack().set_option(call.socket, (level as i32, name as i32), OptionValue { length, bytes: &bytes })
+    let value = OptionValue { length, bytes: &bytes, is_from_root: supervisor.is_root() };
+    supervisor.stack().set_option(call.socket, (level as i32, name as i32), value)
 }
 
 fn getsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errno> {

@@ -23,6 +23,7 @@ mod poll;
 mod random;
 pub mod read;
 mod signals;
+mod socket_buffers;
 mod sockets;
 mod stat;
 mod system;

@@ -12,7 +12,7 @@ use crate::ids::Tid;
 use crate::network::netlink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::{ip_sockets, unix_sockets};
+use crate::syscalls::{ip_sockets, socket_buffers, unix_sockets};
 
 pub fn socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     match syscall.args()[0] as i32 {
@@ -31,6 +31,9 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
     }
     if let Some(call) = supervisor.socket_call(tid, syscall) {
         return ip_sockets::dispatch(supervisor, &call);
+    }
+    if socket_buffers::is_forcing(syscall) && supervisor.is_root() {
+        return socket_buffers::force(supervisor, tid, syscall);
     }
     match supervisor.netlink_cookie(&*supervisor.descriptor(tid, syscall.fd())?) {
         Some(cookie) => netlink::dispatch(supervisor, tid, syscall, cookie),

@@ -1,0 +1,25 @@
+//! Only a node with `user=root` may force the size of a socket buffer, on every host.
+
+use test_needs::needs;
+
+use super::setup::{directory_with, stdout_of};
+use crate::support::binary::Run;
+use crate::support::hosts::master_on;
+
+#[needs(cc, ptrace)]
+#[test]
+fn only_root_enlarges_socket_buffers() {
+    let directory = directory_with(&["cc"], "socket_buffers.c");
+    let largest = "2147483646\n".repeat(4) + &"425984\n".repeat(4);
+    for host in ["plain", "docker"] {
+        for (user, argument, expected) in
+            [("user=root", "", &*largest), ("user=app", "refused", ""), ("", "refused", "")]
+        {
+            let script =
+                format!("run \"sleep 9\" network=ip {user}\ncluster servers=1\nexec s1 \"./program {argument}\"\n");
+            let output =
+                Run::begin(master_on(host, directory.path()).args(["--time", "virtual"]), script.as_str()).end();
+            assert_eq!(stdout_of(&output), expected);
+        }
+    }
+}
