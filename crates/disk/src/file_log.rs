@@ -1,6 +1,6 @@
 //! The unsynced changes of the content and length of one file.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -204,24 +204,14 @@ impl FileLog {
         // The copy must not outgrow the limit by many small steps.
         let pages = if known.size_at_most() > limit { &WHOLE_FILE } else { pages };
         let length = file.metadata()?.len();
-        let new = Pages::read(file, overlap(pages, &(0..length)), limit)?;
+        let changes = known.changes_in(file, overlap(pages, &(0..length)), limit)?;
         known.truncate(length);
-        let starts: BTreeSet<_> = known.ranges_near(pages).chain(new.ranges()).map(|range| range.start).collect();
-        let count = self.edits.len();
-        for page in starts.into_iter().map(|start| start..length.min(start + PAGE_BYTES)) {
-            let bytes = new.bytes(&page);
-            if bytes != known.bytes(&page) {
-                let (position, old) = (last.take_next(), known.part(page.clone()));
-                known.insert(page.start, &bytes);
-                self.edits.push_back(Edit {
-                    position,
-                    call: None,
-                    kind: EditKind::Write(page),
-                    old_length: length,
-                    old,
-                });
-            }
+        let count = changes.pages.len() as u64;
+        for page in changes.pages {
+            let (position, old) = (last.take_next(), known.part(page.clone()));
+            known.insert(page.start, &changes.content.bytes(&page));
+            self.edits.push_back(Edit { position, call: None, kind: EditKind::Write(page), old_length: length, old });
         }
-        Ok((self.edits.len() - count) as u64)
+        Ok(count)
     }
 }

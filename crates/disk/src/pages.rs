@@ -19,6 +19,20 @@ const ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Pages(BTreeMap<u64, ByteBuf>);
 
+/// How a file differs from its copy.
+#[derive(Default)]
+pub struct PageChanges {
+    /// In ascending order.
+    pub pages: Vec<Range<u64>>,
+    /// What the file has in them.
+    pub content: Pages,
+}
+
+/// `bytes` has at most the length of a page.
+pub fn is_zeros(bytes: &[u8]) -> bool {
+    bytes == &ZEROS[..bytes.len()]
+}
+
 /// Splits a range at the multiples of `unit`.
 pub fn split(Range { start, end }: Range<u64>, unit: u64) -> impl DoubleEndedIterator<Item = Range<u64>> {
     let units = if start < end { start / unit..end.div_ceil(unit) } else { 0..0 };
@@ -61,6 +75,37 @@ impl Pages {
         Ok(pages)
     }
 
+    /// Compares a range that is within the file, and copies only what differs. The range and the pieces of `self` must
+    /// begin at page boundaries. Fails where [`Pages::read`] would.
+    pub fn changes_in(&self, file: &File, range: Range<u64>, limit: u64) -> io::Result<PageChanges> {
+        let (mut changes, mut size, end) = (PageChanges::default(), 0, range.end);
+        let mut compare = |offset: u64, old: &[u8], new: &[u8]| {
+            // The copy may have been made when the file had another length.
+            let common = old.len().min(new.len());
+            if old[..common] != new[..common] || !is_zeros(&new[common..]) {
+                changes.pages.push(offset..offset + new.len() as u64);
+                changes.content.insert(offset, new);
+            }
+        };
+        let hole_at = |offset: u64| &ZEROS[..PAGE_BYTES.min(end - offset) as usize];
+        let mut pieces = self.0.range(range.start..end.max(range.start)).peekable();
+        read_pieces(file, range, |offset, new| {
+            while let Some((skipped, old)) = pieces.next_if(|(start, _)| **start < offset) {
+                compare(*skipped, old, hole_at(*skipped));
+            }
+            let old = pieces.next_if(|(start, _)| **start == offset);
+            compare(offset, old.map_or(&[], |(_, old)| old.as_slice()), new);
+            if !is_zeros(new) {
+                size += new.len() as u64;
+            }
+            size <= limit
+        })?;
+        for (skipped, old) in pieces {
+            compare(*skipped, old, hole_at(*skipped));
+        }
+        Ok(changes)
+    }
+
     /// Returns at most how many bytes the pieces take, without visiting them.
     pub fn size_at_most(&self) -> u64 {
         self.0.len() as u64 * PAGE_BYTES
@@ -68,7 +113,7 @@ impl Pages {
 
     /// Replaces the piece of a page, and returns the bytes that it takes.
     pub fn insert(&mut self, offset: u64, bytes: &[u8]) -> u64 {
-        if bytes == &ZEROS[..bytes.len()] {
+        if is_zeros(bytes) {
             self.0.remove(&offset);
             return 0;
         }
@@ -141,5 +186,28 @@ impl Pages {
             file.write_all_at(piece, *offset)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comparison_finds_stores_and_new_holes_and_copies_nothing_else() {
+        let page = |index: u64| index * PAGE_BYTES..(index + 1) * PAGE_BYTES;
+        let (file, mut copy, length) = (tempfile::tempfile().unwrap(), Pages::default(), page(900).start + 2);
+        for index in [0, 200, 201, 202, 900, 901] {
+            copy.insert(page(index).start, b"old");
+        }
+        for (index, text) in [(200, "old"), (201, "new"), (202, "older"), (203, "new")] {
+            file.write_all_at(text.as_bytes(), page(index).start).unwrap();
+        }
+        file.set_len(length).unwrap();
+        let changes = copy.changes_in(&file, 0..length, 4 * PAGE_BYTES).unwrap();
+        assert_eq!(changes.pages, [page(0), page(201), page(202), page(203), page(900).start..length]);
+        assert_eq!(changes.content.ranges().collect::<Vec<_>>(), [201, 202, 203].map(page));
+        assert_eq!(copy.changes_in(&file, page(202), PAGE_BYTES).unwrap().pages, [page(202)]);
+        assert!(copy.changes_in(&file, 0..length, 3 * PAGE_BYTES).is_err());
     }
 }

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::kept::LogLimit;
 use crate::page_set::{WHOLE_FILE, overlap, pages_around};
-use crate::pages::{PAGE_BYTES, Pages, read_pieces};
+use crate::pages::{PAGE_BYTES, Pages, is_zeros, read_pieces};
 use crate::tree::HostInode;
 
 /// How much of one file is hashed in all. After that, any page counts as changed while the file is mapped.
@@ -76,7 +76,13 @@ impl UncopiedMapping {
 
 /// Returns `None` for zeros. The hash of the last page stays the same when the file grows.
 fn hash(piece: &[u8]) -> Option<u64> {
+    if is_zeros(piece) {
+        return None;
+    }
+    if piece.len() as u64 == PAGE_BYTES {
+        return Some(xxh3_64(piece));
+    }
     let mut page = [0; PAGE_BYTES as usize];
     page[..piece.len()].copy_from_slice(piece);
-    (page != [0; PAGE_BYTES as usize]).then(|| xxh3_64(&page))
+    Some(xxh3_64(&page))
 }
