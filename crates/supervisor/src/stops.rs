@@ -164,6 +164,7 @@ impl Supervisor {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
+        let action = self.translate_autobound(tid, &syscall, action);
         let resume = match self.pace_syscall_loop(tid, &syscall, action) {
             SyscallAction::PassThrough => Resume::Continue,
             SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),

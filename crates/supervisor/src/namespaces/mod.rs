@@ -11,11 +11,13 @@
 //! | `files.rs`, `exec.rs`, `sockets.rs` | the syscalls that take or return a path |
 //! | `user.rs` | the ids of the user that the script has named |
 //! | `ipc.rs` | the keys of System V objects, and the names of POSIX message queues |
+//! | `autobind.rs` | the random names of Unix sockets, on every host |
 //! | `staging.rs` | puts translated arguments into the tracee |
 //!
 //! Deliberately missing: the capabilities of `user=root`, paths within a `chroot`, addresses in `sendmmsg` and
 //! `recvmmsg`, and an ELF interpreter at a path that only the node has.
 
+mod autobind;
 mod exec;
 pub mod files;
 pub mod ipc;

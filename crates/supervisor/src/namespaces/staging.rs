@@ -27,7 +27,7 @@ impl KernelCall {
     pub fn of(tid: Tid, syscall: &Registers, action: &SyscallAction) -> Option<Self> {
         let registers = match action {
             SyscallAction::PassThrough => *syscall,
-            SyscallAction::Execute(rewritten, _) => *rewritten,
+            SyscallAction::Execute(rewritten, _) | SyscallAction::PassAs(rewritten, _) => *rewritten,
             _ => return None,
         };
         Some(Self { tid, registers, free_offset: FIRST_OFFSET, at_exit: Vec::new() })
@@ -49,6 +49,13 @@ impl KernelCall {
                 Box::new(move |supervisor, result| {
                     finish(supervisor, result);
                     on_exit(supervisor, result)
+                }),
+            ),
+            SyscallAction::PassAs(_, after) => SyscallAction::PassAs(
+                registers,
+                Box::new(move |supervisor, result| {
+                    finish(supervisor, result);
+                    after(supervisor, result);
                 }),
             ),
             _ if is_unchanged => action,

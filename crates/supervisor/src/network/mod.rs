@@ -6,6 +6,7 @@
 //! this to the program.
 
 pub mod adapters;
+mod autobound;
 mod control;
 mod gateway;
 pub mod interfaces;
@@ -44,6 +45,7 @@ pub struct Network {
     pub tokens: Tokens,
     pub epolls: Epolls,
     pub netlink: netlink::NetlinkSockets,
+    pub autobound: autobound::AutoboundNames,
     /// Until a program sets `SO_LINGER`, `close` need not find out what it closes.
     pub has_used_linger: bool,
     /// The packets that the stack has not seen yet, and those that the master has not.
@@ -77,6 +79,7 @@ impl Network {
             tokens: Tokens::new()?,
             epolls: Epolls::new()?,
             netlink: netlink::NetlinkSockets::default(),
+            autobound: autobound::AutoboundNames::default(),
             has_used_linger: false,
             arrived: Vec::new(),
             sent: Vec::new(),

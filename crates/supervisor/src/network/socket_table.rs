@@ -157,7 +157,7 @@ impl Supervisor {
         }
         let flags = if socket_acceptconn(socket).ok()? { ACCEPTS } else { 0 };
         let (kind, state) = (socket_type(socket).ok()?.as_raw(), STATES[usize::from(getpeername(socket).is_ok())]);
-        let name = listed_name(getsockname(socket).ok()?).map_or_else(String::new, |real| {
+        let name = listed_name(self, getsockname(socket).ok()?).map_or_else(String::new, |real| {
             let given = self.namespaces.as_ref().and_then(|it| it.socket_names.get(real.as_bytes()));
             format!(" {}", String::from_utf8_lossy(given.map_or(real.as_bytes(), Vec::as_slice)))
         });

@@ -2,7 +2,7 @@
 //!
 //! Abstract names belong to the host's network namespace. Those of stream sockets get a prefix, so that
 //! nodes do not collide with each other or with the host. Deliberately missing: that for datagram
-//! sockets, for the names that `SO_PASSCRED` binds implicitly, and for the addresses from `recvmmsg`.
+//! sockets, and for the addresses from `recvmmsg`. `namespaces/autobind.rs` hides the names that the kernel chooses.
 
 use nix::libc;
 use rustix::fs::OFlags;
@@ -38,6 +38,12 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         libc::SYS_connect => connect(supervisor, tid, syscall, &file),
         libc::SYS_getsockname | libc::SYS_getpeername if supervisor.network.is_some() => {
             get_name(supervisor, tid, syscall, &file)
+        }
+        libc::SYS_setsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PASSCRED) => {
+            if let Some(network) = &mut supervisor.network {
+                network.autobound.has_used_passcred = true;
+            }
+            Ok(PassThrough)
         }
         libc::SYS_getsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PEERCRED) => {
             on_success(*syscall, move |supervisor, result| match supervisor.memory(tid).read::<u32>(length)? as usize {
@@ -83,7 +89,7 @@ fn with_private_name(
 fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
     let Some(name) = read_name(supervisor, tid, syscall) else { return Ok(PassThrough) };
     // Without a name, the kernel would bind five random hex digits.
-    let is_unnamed = || file.dup.as_ref().and_then(|dup| listed_name(getsockname(dup).ok()?)).is_none();
+    let is_unnamed = || file.dup.as_ref().and_then(|dup| listed_name(supervisor, getsockname(dup).ok()?)).is_none();
     let name = match name.is_empty() && is_unnamed() {
         true => format!("\0{:05x}", supervisor.number_of_socket(file.inode) & 0xf_ffff).into_bytes(),
         false => name,
@@ -143,10 +149,13 @@ fn without_prefix(real: SocketAddrAny) -> Option<Vec<u8>> {
 }
 
 /// Returns the name of a socket as `/proc/net/unix` has it, with `@` for each NUL.
-pub fn listed_name(real: SocketAddrAny) -> Option<String> {
+pub fn listed_name(supervisor: &Supervisor, real: SocketAddrAny) -> Option<String> {
     let real = as_named(real)?;
     let name = match real.abstract_name() {
-        Some(name) => [&[0], name.strip_prefix(&private_prefix()).unwrap_or(name)].concat(),
+        Some(name) => {
+            let alias = supervisor.network.as_ref().and_then(|network| network.autobound.alias_of(name));
+            [&[0], name.strip_prefix(&private_prefix()).or(alias).unwrap_or(name)].concat()
+        }
         None => real.path_bytes()?.to_vec(),
     };
     Some(String::from_utf8_lossy(&name).replace('\0', "@"))

@@ -1,0 +1,44 @@
+//! Deterministic aliases for the random names that the kernel gives Unix sockets. See "Autobind feature" in unix(7).
+
+use std::collections::BTreeMap;
+
+/// A name has five hex digits, which also bounds the tables.
+const NAME_COUNT: u32 = 1 << 20;
+/// It is far from the names that a program would choose itself.
+const FIRST_ALIAS: u32 = 0xa_7c00;
+
+/// The names are without their leading NUL.
+#[derive(Default)]
+pub struct AutoboundNames {
+    /// Whether a program has set `SO_PASSCRED`, with which connecting or sending binds a socket.
+    pub has_used_passcred: bool,
+    count: u32,
+    aliases: BTreeMap<Vec<u8>, Vec<u8>>,
+    real_names: BTreeMap<Vec<u8>, Vec<u8>>,
+}
+
+impl AutoboundNames {
+    pub fn add(&mut self, real: &[u8]) {
+        let alias = format!("{:05x}", (FIRST_ALIAS + self.count) % NAME_COUNT).into_bytes();
+        self.count = (self.count + 1) % NAME_COUNT;
+        // The kernel may reuse the name of a closed socket.
+        if let Some(stale) = self.aliases.insert(real.to_vec(), alias.clone())
+            && self.real_name_of(&stale) == Some(real)
+        {
+            self.real_names.remove(&stale);
+        }
+        self.real_names.insert(alias, real.to_vec());
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.aliases.is_empty()
+    }
+
+    pub fn alias_of(&self, real: &[u8]) -> Option<&[u8]> {
+        self.aliases.get(real).map(Vec::as_slice)
+    }
+
+    pub fn real_name_of(&self, alias: &[u8]) -> Option<&[u8]> {
+        self.real_names.get(alias).map(Vec::as_slice)
+    }
+}
