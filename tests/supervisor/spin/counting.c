@@ -50,7 +50,7 @@ int main(int count, char **arguments) {
   KIND("memory") while (!done) rounds++;
   KIND("register") while (!done) local++;
   KIND("float") while (!done) sum += 0.5;
-  KIND("random") while (!done) if ((local = scramble(local)) % 3) rounds++;
+  KIND("random") while (!done) if ((local = scramble(local)) & 3) rounds++;
   KIND("rand") while (!done) local += rand();
   KIND("ring") while (!done) ring[rounds++ % 64]++;
   KIND("backoff") while (!done) if (++rounds > 100) for (int i = 0; i < 300; i++) KEEP(i);
