@@ -5,7 +5,7 @@
 //!   nodes with the master. `command.rs` builds the command lines of guards and nodes.
 //! - `config.rs` passes a helper process its configuration, such as that in `supervisor_config.rs`.
 //!   `debug_link.rs` connects a supervisor to `master debug`.
-//!   `stack_files.rs` carries stacks back to the master.
+//!   `stack_files.rs` carries stacks back to the master, and `changed_files.rs` what programs change on the host.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -13,6 +13,7 @@
 //! - `syscall_log.rs` has the format of a supervisor's syscall log.
 //! - `removal.rs` removes the temporary directory of a master that was killed.
 
+pub mod changed_files;
 mod command;
 mod config;
 pub mod debug_link;

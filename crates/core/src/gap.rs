@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Verdict;
 
+/// The beginning of a warning that real time has influenced a run. The saved trace keeps such a warning.
+pub const MAY_NOT_REPEAT: &str = "this run may not repeat";
+
 /// The remedy for an inconclusive check, which has too many causes for one line.
 pub const REMEDIES: &str = "for remedies, see `master help manual verdicts`";
 

@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, receive_message, send_message};
 use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::gap::MAY_NOT_REPEAT;
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::trace::{Observer, TraceHash};
 use splitbrain_host::platform::platform;
 use splitbrain_process::{DebugHook, Processes};
-use splitbrain_sim::cluster::{Interruption, Waits};
+use splitbrain_sim::cluster::{Interruption, RunLoops, Waits};
 use splitbrain_sim::experiment::{RunOptions, Script, ScriptOutcome, run_script};
 
 /// How often a wait checks for signals and for Ctrl-C in gdb.
@@ -28,6 +29,8 @@ pub struct DebugSetup {
     pub script: Arc<Script>,
     /// The seed of the command line.
     pub seed: Option<u64>,
+    /// The spin loops that the record has, or that the survey has found.
+    pub loops: RunLoops,
     /// How long a node may compute in one step.
     pub step_limit: Duration,
     /// An empty directory, which the caller removes.
@@ -112,10 +115,16 @@ impl BackgroundRun {
                 setup.step_limit,
                 interruption.clone(),
             );
-            let spawner = Box::new(processes.debugged_by(DebugHook { node, connect }));
+            let spawner =
+                Box::new(processes.knowing_loops(setup.loops.clone()).debugged_by(DebugHook { node, connect }));
             let options = RunOptions { seed: setup.seed, ..RunOptions::silent(spawner, &interruption) };
             let hash = TraceHash::default();
             let outcome = run_script(&setup.script, options, vec![Box::new(hash.clone()), observer(hash.clone())]);
+            if node.is_some()
+                && let Some(gap) = outcome.gaps.iter().find(|gap| gap.message.starts_with(MAY_NOT_REPEAT))
+            {
+                (setup.tell)(&format!("warning: {}", gap.message));
+            }
             (outcome, hash.text())
         })?);
         Ok(run)

@@ -73,7 +73,12 @@ impl Survey {
         let services = named_services(&setup.script.statements);
         let mut survey = Self { point, timeline: SurveyedTrace::default(), services, processes: Vec::new() };
         let failed = || SystemError::while_trying(|| "run the script".to_owned());
-        let outcome = survey.run(setup).map_err(failed())?;
+        let known_loops = setup.loops.discoveries().len();
+        let mut outcome = survey.run(setup).map_err(failed())?;
+        if setup.loops.discoveries().len() > known_loops {
+            // The supervisors of abandoned attempts have reported their processes too.
+            outcome = survey.run(setup).map_err(failed())?;
+        }
         if outcome.uses_real_time {
             return Err(ToolError::usage(
                 "this run uses real time, so it does not repeat and cannot be debugged; see `master help manual virtual-time`",

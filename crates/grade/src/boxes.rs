@@ -16,6 +16,7 @@ use splitbrain_container::{
     limit_folder,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::run_directory::remove_tree;
 use splitbrain_process::{Confinement, UNDO_LOG_DIRECTORY};
 use splitbrain_protocols::node::DATA_FOLDER;
 
@@ -135,6 +136,17 @@ impl Confinement for Boxes {
         if fs::read_dir(data)?.next().is_none() && !copy.is_symlink() {
             fs::rename(&copy, data)?;
             symlink(data, copy)?;
+        }
+        Ok(())
+    }
+
+    fn reset(&self) -> io::Result<()> {
+        // The directory itself may be a mount point. The next file system covers the empty one.
+        for folder in self.prepared.take() {
+            for entry in fs::read_dir(&folder)? {
+                remove_tree(&entry?.path())?;
+            }
+            remove_tree(&folder.with_extension("report"))?;
         }
         Ok(())
     }

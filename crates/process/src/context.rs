@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use splitbrain_host::features::HostFeature;
-use splitbrain_sim::cluster::{Interruption, Runtime};
+use splitbrain_sim::cluster::{Interruption, RunLoops, Runtime};
 
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
@@ -35,6 +35,8 @@ pub(super) struct LaunchContext {
     pub debugger: Option<DebugHook>,
     /// `None` unless a failure saves stacks.
     pub stacks: Option<Arc<StackCollector>>,
+    /// The spin loops of this run. The next run does not inherit them, so that it repeats on its own.
+    pub loops: RunLoops,
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
     /// The runtime of each program that has started, by its command line in the script.

@@ -1,10 +1,11 @@
 //! The file through which the supervisors of a run share the times of their nodes' files. It has the host's inode
-//! numbers, so it must not stay in the record.
+//! numbers, so it must not stay in the record. The journal of changed files lasts as long.
 
 use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use splitbrain_container::changed_files::CHANGED_FILES;
 use splitbrain_host::fixed_modes;
 
 /// The file, which exists from its first use until it is dropped.
@@ -21,7 +22,11 @@ impl FileTimesJournal {
 
     /// Creates the file if necessary. If that fails, so does creating the node's log, which is reported.
     pub fn path(&self) -> &Path {
-        self.exists.set(self.exists.get() || fixed_modes::append(&self.path).is_ok());
+        if !self.exists.get() {
+            // A killed run may have left one, whose changes this run must not undo.
+            let _ = fs::remove_file(self.path.with_file_name(CHANGED_FILES));
+            self.exists.set(fixed_modes::append(&self.path).is_ok());
+        }
         &self.path
     }
 
@@ -29,6 +34,7 @@ impl FileTimesJournal {
         if self.exists.take() {
             // The directory may be gone already.
             let _ = fs::remove_file(&self.path);
+            let _ = fs::remove_file(self.path.with_file_name(CHANGED_FILES));
         }
     }
 }

@@ -71,6 +71,12 @@ pub trait Confinement {
     /// The files cannot be moved.
     fn move_copy(&self, node: NodeName, data: &std::path::Path) -> std::io::Result<()>;
 
+    /// Removes the files of all nodes, for another attempt at the run.
+    ///
+    /// # Errors
+    /// A file cannot be removed.
+    fn reset(&self) -> io::Result<()>;
+
     /// Returns the words that run the words after them in confinement. The master has made all directories of the node.
     ///
     /// # Errors
@@ -231,7 +237,7 @@ impl Launcher {
         };
         Ok(SupervisorConfig {
             debug_link,
-            loops: Vec::new(),
+            loops: self.context.loops.for_node(seed, self.name, incarnation),
             name: self.name,
             now,
             date,

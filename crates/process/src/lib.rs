@@ -19,12 +19,14 @@
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
+//! - `reruns.rs` resets the files of a run that starts again, and `changed_files.rs` those outside its directory.
 //! - `stacks/` saves the stacks of supervised programs when a run fails.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a
 //!   node has moved into its temporary directories, which `user_files.rs` recognizes. `project_copy.rs` gives a node
 //!   its own copy of the working directory.
 
 mod activity;
+mod changed_files;
 mod context;
 mod cpus;
 mod debugging;
@@ -44,6 +46,7 @@ mod process;
 mod process_host;
 mod project_copy;
 mod removal;
+mod reruns;
 mod shims;
 mod signals;
 mod stacks;
@@ -64,6 +67,7 @@ pub use log_tail::last_lines;
 pub use moved_files::SAVED_FILES;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
+pub use reruns::{LOOPS_FILE, read_loops};
 pub use signals::listen_for_signals;
 pub use stacks::STACKS_FILE;
 pub use syscall_logs::SyscallLogs;

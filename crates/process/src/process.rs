@@ -30,7 +30,7 @@ use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
     Beginning, FailureMoment, Host, Interruption, LineCapture, NodeFiles, NodeSpec, NodeStart, OptionRequirement,
-    Ports, ProgramNetwork, ReadinessProbe, ReadinessSigns, Runtime, ServerProgram, Spawner, Transport,
+    Ports, ProgramNetwork, ReadinessProbe, ReadinessSigns, RunLoops, Runtime, ServerProgram, Spawner, Transport,
     WorkingDirectory,
 };
 
@@ -48,6 +48,7 @@ use crate::pipes::NodePipes;
 use crate::private_folders::{EmulatedFolders, PrivateFolders};
 use crate::process_host::ProcessHost;
 use crate::project_copy::copy_working_directory;
+use crate::reruns;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::starting;
@@ -85,6 +86,8 @@ pub struct Processes {
     emulated_folders: EmulatedFolders,
     hosts: HostsFile,
     confinement: Option<Rc<dyn Confinement>>,
+    /// Whether this is a later attempt at the run.
+    is_rerun: bool,
 }
 
 impl Processes {
@@ -160,6 +163,13 @@ impl Processes {
         self
     }
 
+    /// Tells supervisors the spin loops of an earlier run of the same script. Those that this run finds are added.
+    #[must_use]
+    pub fn knowing_loops(mut self, loops: RunLoops) -> Self {
+        self.context.loops = loops;
+        self
+    }
+
     /// Plants a bug in built-in servers: one of `planted::BUGS` in splitbrain-explore.
     #[must_use]
     pub fn with_planted_bug(mut self, planted_bug: Option<&'static str>) -> Self {
@@ -196,7 +206,11 @@ impl Processes {
         self.context.file_times.remove();
         self.user_files.borrow_mut().forget_found();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
-        Ok(Self { user_files: Rc::clone(&self.user_files), ..Self::new(self.context.clone(), self.nodes.clone()) })
+        Ok(self.without_nodes().knowing_loops(RunLoops::default()))
+    }
+
+    fn without_nodes(&self) -> Self {
+        Self { user_files: Rc::clone(&self.user_files), ..Self::new(self.context.clone(), self.nodes.clone()) }
     }
 
     /// Empties the directories of the nodes. A log is emptied and not removed, because an idle process still writes to
@@ -368,6 +382,29 @@ impl Spawner for Processes {
         }
     }
 
+    fn loops(&self) -> Option<&RunLoops> {
+        Some(&self.context.loops)
+    }
+
+    fn obstacle_to_rerun(&self, is_interactive: bool) -> Option<String> {
+        let has_parallel_runs = self.context.worker.is_some() || self.confinement.is_some();
+        reruns::obstacle(&self.context, &self.nodes, is_interactive || has_parallel_runs)
+    }
+
+    fn reset(&mut self) -> Result<(), SystemError> {
+        // This ends the prepared processes, and removes the private directories.
+        *self = Self { confinement: self.confinement.take(), is_rerun: true, ..self.without_nodes() };
+        self.forget_idle_nodes();
+        // Each must be found again at the same start, which may be the one that was abandoned.
+        self.context.fallbacks.take();
+        if let Some(stacks) = &mut self.context.stacks {
+            *stacks = StackCollector::new(&self.context.interruption);
+        }
+        let reset = self.confinement.as_ref().map_or(Ok(()), |confinement| confinement.reset());
+        let reset = reset.and_then(|()| reruns::reset_files(&self.context, &self.nodes));
+        reset.map_err(SystemError::while_trying(|| "reset the files of the run, to start it again".to_owned()))
+    }
+
     fn prepare(
         &mut self,
         names: &[NodeName],
@@ -390,6 +427,10 @@ impl Spawner for Processes {
         let is_unknown = program.spec().is_some_and(|spec| !self.context.runtimes.borrow().contains_key(&spec.words));
         let has_other_names = names.iter().any(|name| name.kind != NodeKind::Node);
         if names.len() < 2 || is_unknown && has_other_names && names.iter().any(|name| name.is_server()) {
+            return Ok(());
+        }
+        // The first attempt may have started them one by one.
+        if self.is_rerun {
             return Ok(());
         }
         // The start of a program takes long, so all CPUs help. A program that has begun joins the master's

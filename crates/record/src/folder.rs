@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use splitbrain_core::base::{NodeName, SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::temporary::TemporaryDirectory;
-use splitbrain_process::{SAVED_FILES, STACKS_FILE};
+use splitbrain_process::{LOOPS_FILE, SAVED_FILES, STACKS_FILE, read_loops};
+use splitbrain_sim::cluster::RunLoops;
 
 /// The name of the script, as it was read or typed.
 pub const SCRIPT: &str = "script.txt";
@@ -169,6 +170,7 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     }
     if is_folder(&path.join(NODES)) {
         remove_file(&path.join(NODES).join(SAVED_FILES))?;
+        remove_file(&path.join(NODES).join(LOOPS_FILE))?;
         remove_member_links(&path.join(NODES))?;
     }
     for node in node_folders(path)? {
@@ -192,6 +194,15 @@ fn remove_member_links(nodes: &Path) -> Result<(), SystemError> {
         }
     }
     Ok(())
+}
+
+/// Returns the spin loops of the record whose script or trace this is. Any other file has none.
+///
+/// # Errors
+/// The record has a list of loops that cannot be read.
+pub fn recorded_loops(file: &Path) -> Result<RunLoops, SystemError> {
+    let is_of_record = file.ends_with(SCRIPT) || file.ends_with(TRACE);
+    if is_of_record { read_loops(&file.with_file_name(NODES)) } else { Ok(RunLoops::default()) }
 }
 
 /// Returns the directories of the nodes in a record.

@@ -24,8 +24,8 @@ use std::path::{Path, PathBuf};
 use file::RecordFile;
 use folder::{FILES, STDOUT, TRANSCRIPT};
 pub use folder::{
-    HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, saved_files,
-    stack_files, stacks_command,
+    HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, recorded_loops,
+    saved_files, stack_files, stacks_command,
 };
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};

@@ -7,6 +7,7 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_debug::{DebugOptions, DebugSetup, DebugTool, StopPoint};
 use splitbrain_process::listen_for_signals;
+use splitbrain_record::recorded_loops;
 use splitbrain_sim::experiment::{check, parse_checked};
 
 use crate::arguments::DebugArguments;
@@ -30,6 +31,7 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
         arguments,
     } = arguments;
     let (source, _) = read_source(Some(&script), format, Extent::Whole, &parameters.set)?;
+    let loops = recorded_loops(&script)?;
     let script = Arc::new(parse_checked(&source, |statements| check(statements, None))?);
     let tool = match (core, listen) {
         (Some(file), _) => DebugTool::Core(file),
@@ -43,6 +45,7 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
     let step_limit = Duration::from_secs(step_limit);
     let setup = DebugSetup {
         script,
+        loops,
         seed,
         step_limit,
         scratch: scratch.path().to_owned(),

@@ -9,7 +9,7 @@ use splitbrain_core::base::{ToolError, Verdict, counted};
 use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_process::TimeMode;
-use splitbrain_record::TRACE;
+use splitbrain_record::{TRACE, recorded_loops};
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
 
 use crate::arguments::ReplayArguments;
@@ -27,9 +27,10 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
         let (nodes, _removal) = scratch_directory(&interruption)?;
-        let folder = nodes.path().join("nodes");
-        let mut spawner =
-            spawner(arguments.in_process, || processes(folder, &arguments.limits, &interruption).with_time(time));
+        let (folder, loops) = (nodes.path().join("nodes"), recorded_loops(&path)?);
+        let mut spawner = spawner(arguments.in_process, || {
+            processes(folder, &arguments.limits, &interruption).with_time(time).knowing_loops(loops)
+        });
         let result = cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {});
         fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
         Ok::<_, ToolError>(result)

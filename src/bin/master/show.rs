@@ -22,8 +22,8 @@ use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_process::{SyscallLogs, TimeMode};
 use splitbrain_protocols::Protocol;
-use splitbrain_record::{TRACE, stack_files};
-use splitbrain_sim::cluster::{Interruption, ReplayStop, Spawner, under_matching_revision};
+use splitbrain_record::{TRACE, recorded_loops, stack_files};
+use splitbrain_sim::cluster::{Interruption, ReplayStop, RunLoops, Spawner, under_matching_revision};
 use splitbrain_sim::experiment::{RunOptions, check, own_program, parse_checked, run_script};
 
 use crate::arguments::ShowArguments;
@@ -240,7 +240,7 @@ impl Viewer<'_> {
         let syscall_logs = arguments.syscalls.then(prepare_logs).transpose()?;
         let spawner = match syscall_logs.clone() {
             Some(logs) => Box::new(processes(nodes, &arguments.limits, interruption).logging_syscalls(logs)),
-            None => self.spawner(in_process, nodes),
+            None => self.spawner(in_process, nodes, RunLoops::default()),
         };
         let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
         let lines = TraceLines::new(match watch {
@@ -269,9 +269,12 @@ impl Viewer<'_> {
     }
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
-    fn spawner(&self, in_process: bool, nodes: PathBuf) -> Box<dyn Spawner> {
+    fn spawner(&self, in_process: bool, nodes: PathBuf, loops: RunLoops) -> Box<dyn Spawner> {
         let correct = spawner(in_process, || {
-            processes(nodes, &self.arguments.limits, self.interruption).with_time(TimeMode::Auto).saving_stacks()
+            processes(nodes, &self.arguments.limits, self.interruption)
+                .with_time(TimeMode::Auto)
+                .saving_stacks()
+                .knowing_loops(loops)
         });
         match planted_bug(self.arguments) {
             Some(bug) if in_process => bug.nodes(correct),
@@ -285,7 +288,7 @@ impl Viewer<'_> {
         let attempt = |assumed: Revision| {
             // Each attempt needs empty disks.
             let nodes = self.directory.join(format!("replayed-{}", assumed.name()));
-            let mut spawner = self.spawner(in_process, nodes);
+            let mut spawner = self.spawner(in_process, nodes, recorded_loops(trace)?);
             Ok::<_, ToolError>(read_states(open_trace(trace)?, assumed, &mut *spawner, self.interruption))
         };
         let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;

@@ -7,7 +7,7 @@ use std::any::Any;
 use crate::base::{NodeName, SystemError, Time};
 use crate::gap::Gap;
 use crate::machine::Payload;
-use crate::trace::{Event, FaultChange, MessageName, PacketFate};
+use crate::trace::{Event, FaultChange, MessageName, PacketFate, PrefixDigest};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,6 +133,12 @@ pub struct Trace {
     /// A bit for each [`Interest`] that any observer has.
     interests: u8,
     events: u64,
+    /// The indices of the observers that end with this attempt at the run.
+    of_attempt: Vec<usize>,
+    /// While the trace is muted: the other observers, and how many events they have received.
+    muted: Option<(Vec<Box<dyn Observer>>, u64)>,
+    /// The digest of the events of this attempt, if the run can start again.
+    pub digest: Option<PrefixDigest>,
 }
 
 impl Trace {
@@ -145,6 +151,41 @@ impl Trace {
             self.measurers.push(self.observers.len());
         }
         self.observers.push(observer);
+    }
+
+    /// Adds an observer that each attempt at the run adds again. It gets events while the trace is muted.
+    pub fn add_for_attempt(&mut self, observer: Box<dyn Observer>) {
+        self.of_attempt.push(self.observers.len());
+        self.add(observer);
+    }
+
+    /// Passes nothing to the observers until [`unmute`](Self::unmute). Their interests remain.
+    pub fn mute(&mut self) {
+        while let Some(index) = self.of_attempt.pop() {
+            self.observers.remove(index);
+        }
+        self.measurers.clear();
+        self.muted = Some((std::mem::take(&mut self.observers), self.events));
+    }
+
+    /// Begins another attempt with a muted trace.
+    pub fn rewind(&mut self) {
+        *self = Self { muted: self.muted.take(), interests: self.interests, ..Self::default() };
+    }
+
+    /// Lets the observers continue where they have stopped.
+    pub fn unmute(&mut self) {
+        let Some((observers, events)) = self.muted.take() else { return };
+        self.events = events;
+        for observer in observers {
+            self.add(observer);
+        }
+    }
+
+    /// Returns whether the run repeats what the observers know already.
+    #[must_use]
+    pub fn is_muted(&self) -> bool {
+        self.muted.is_some()
     }
 
     /// Returns whether any observer has this interest.
@@ -194,6 +235,9 @@ impl Trace {
     /// An observer has failed; the first of several errors is returned.
     pub fn record(&mut self, at: Time, event: Event<'_>) -> Result<(), SystemError> {
         self.events += 1;
+        if let Some(digest) = &mut self.digest {
+            digest.add(at, &event);
+        }
         let header = EventHeader { event: self.events, at };
         let mut result = Ok(());
         for observer in &mut self.observers {

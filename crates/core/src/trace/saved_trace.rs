@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::fault::ThreadPlan;
-use crate::gap::Gap;
+use crate::gap::{Gap, MAY_NOT_REPEAT};
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
@@ -40,7 +40,7 @@ pub struct TraceLines {
     command: String,
     /// The changes of the faults of links since the last event.
     faults: Vec<FaultChange>,
-    /// The undecided gaps that are not events. The last line gets them, because no record omits that one.
+    /// The saved gaps that are not events. The last line gets them, because no record omits that one.
     gaps: Vec<Gap>,
 }
 
@@ -79,8 +79,8 @@ impl Observer for TraceLines {
     }
 
     fn note_gap(&mut self, gap: &Gap) {
-        // Warnings may depend on the host. The others explain a verdict, as findings do.
-        if gap.is_undecided() {
+        // Other warnings may depend on the host. These explain a verdict, or why two records differ.
+        if gap.is_undecided() || gap.message.starts_with(MAY_NOT_REPEAT) {
             self.gaps.push(gap.clone());
         }
     }

@@ -140,7 +140,7 @@ impl RunConfig {
         let recorder = if protocol.is_none() { Some(HeadlineRecorder::attach(&mut observers)) } else { None };
         let mut runner = Runner::new(self.options, SCRIPT_NAME);
         runner.hide_position();
-        runner.set_promises(self.switches.promises());
+        runner.set_promises(&self.switches.promises());
         for observer in observers {
             runner.add_observer(observer);
         }

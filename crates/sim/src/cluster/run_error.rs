@@ -23,6 +23,9 @@ pub enum RunError {
     /// Ctrl-C has ended a command of the prompt. The run can continue.
     #[error("interrupted: the command was cancelled")]
     Cancelled,
+    /// A supervisor has found a spin loop. The runner starts the run again, so its callers never get this.
+    #[error("the run has to start again")]
+    Abandoned,
 }
 
 impl From<NodeFailure> for RunError {
@@ -37,7 +40,7 @@ impl RunError {
     pub fn stop_reason(&self) -> StopReason {
         match self {
             Self::Node(failure) => failure.stop_reason(),
-            Self::System(_) => StopReason::Environment,
+            Self::System(_) | Self::Abandoned => StopReason::Environment,
             Self::Limit(_) => StopReason::Limit,
             Self::Interrupted | Self::Cancelled => StopReason::Interrupted,
         }
@@ -48,7 +51,7 @@ impl RunError {
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Node(_) => Verdict::NodeFault,
-            Self::System(_) => Verdict::Environment,
+            Self::System(_) | Self::Abandoned => Verdict::Environment,
             Self::Limit(_) => Verdict::Undecided,
             Self::Interrupted | Self::Cancelled => Verdict::Interrupted,
         }

@@ -77,7 +77,7 @@ pub fn advance_or_idle(experiment: &mut Experiment, until: Time) -> Result<bool,
 fn check_not_cancelled(cluster: &SimulatedCluster, until: Time) -> Result<(), RunError> {
     let is_between_instants = || until > cluster.now() && !cluster.has_events_until(cluster.now());
     let cancellation = cluster.interruption.cancellation();
-    if cancellation.is_requested() && is_between_instants() && cancellation.notice() {
+    if cancellation.is_requested() && !cluster.trace.is_muted() && is_between_instants() && cancellation.notice() {
         return Err(RunError::Cancelled);
     }
     Ok(())

@@ -1,5 +1,7 @@
 //! Executes the commands of a script, one after the other, on an [`Experiment`].
 
+mod reruns;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -23,9 +25,7 @@ use crate::experiment::commands::networks::faults_in_words;
 use crate::experiment::commands::programs::detect_leader;
 use crate::experiment::commands::stalls::check_stalled_node;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
-use crate::experiment::execution::{
-    WaitEnd, await_compared_outputs, await_consoles, execute, report_held_exits, settle, wait_until,
-};
+use crate::experiment::execution::{await_compared_outputs, await_consoles, execute, report_held_exits, settle};
 use crate::experiment::final_gaps::report_final_gaps;
 use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
@@ -176,7 +176,7 @@ pub fn run_script_with_promises(
     observers: Vec<Box<dyn Observer>>,
     promises: BTreeMap<&'static str, bool>,
 ) -> ScriptOutcome {
-    run_configured(script, options, observers, |runner| runner.set_promises(promises))
+    run_configured(script, options, observers, move |runner| runner.set_promises(&promises))
 }
 
 /// Runs a whole script as [`run_script`] does, with the rules of `revision` in the built-in servers. The trace of an
@@ -207,8 +207,11 @@ fn run_configured(
 
 fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
     let _run = runner.cluster().interruption.waits().begin_run();
-    runner.prepare(&script.statements);
-    let result = runner.run_all(script, on_finding, err).and_then(|()| runner.end());
+    let result = runner.with_reruns(|runner| {
+        runner.prepare(&script.statements);
+        runner.run_all(script, on_finding)?;
+        runner.end()
+    });
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let outcome = runner.outcome(&result);
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
@@ -221,12 +224,20 @@ fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &
     outcome
 }
 
-/// Executes commands, one after the other.
+/// A call that has changed a run.
+type RunnerCall = Box<dyn Fn(&mut Runner) -> Result<(), RunError>>;
+
+/// Executes commands, one after the other. A public method that changes the run must do so through `run/reruns.rs`.
 pub struct Runner {
     experiment: Experiment,
     script_name: String,
     /// Set once [`Runner::warn_of_absent_majority`] has done its check.
     has_checked_majority: bool,
+    /// The choices of the command line.
+    seed: Option<u64>,
+    protocol: Option<&'static Protocol>,
+    /// What another attempt has to repeat. `None` if there can be none, and during a call.
+    calls: Option<Vec<RunnerCall>>,
 }
 
 impl Runner {
@@ -246,14 +257,15 @@ impl Runner {
         // An earlier run may have left its position.
         interruption.waits().note_line(0);
         interruption.waits().note_time(Time(0));
+        let calls = spawner.loops().is_some().then(Vec::new);
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
-        Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
+        Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false, seed, protocol, calls }
     }
 
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
-    pub fn set_promises(&mut self, promises: BTreeMap<&'static str, bool>) {
-        self.experiment.settings.promises = promises;
+    pub fn set_promises(&mut self, promises: &BTreeMap<&'static str, bool>) {
+        self.configure(promises, |experiment, promises| experiment.settings.promises.clone_from(promises));
     }
 
     /// Stops publishing the position of the run. The threads of a search would contend for it at every step.
@@ -269,10 +281,14 @@ impl Runner {
     /// Collects what must be known before the first command runs: the members, and the largest delay, from which
     /// timeouts are computed.
     pub fn prepare(&mut self, statements: &[Statement]) {
+        self.configure(statements, Self::prepare_experiment);
+    }
+
+    fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
         for statement in statements.iter().flat_map(Statement::and_nested) {
-            statement.action.prepare(&mut self.experiment.settings);
+            statement.action.prepare(&mut experiment.settings);
         }
-        let Experiment { evidence, settings, cluster, .. } = &mut self.experiment;
+        let Experiment { evidence, settings, cluster, .. } = experiment;
         cluster.may_have_disks = settings.wants_disks;
         cluster.crashes_at_calls.append(&mut settings.crashes_at_calls);
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
@@ -325,7 +341,7 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue.
     pub fn run(&mut self, statement: &Statement) -> Result<(), RunError> {
-        self.run_followed_by(statement, None)
+        self.perform(statement, |runner, statement| runner.run_followed_by(statement, None))
     }
 
     /// Executes a command as [`run`](Self::run) does, and lets Ctrl-C end it if it waits. Operations and workloads that
@@ -340,10 +356,15 @@ impl Runner {
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        let result = self.run(statement).and_then(|()| self.experiment.report_sanitizer_gaps());
+        self.experiment.cluster.attempts.is_interactive = true;
+        let result = self.perform(statement, |runner, statement| {
+            runner.run(statement)?;
+            runner.experiment.report_sanitizer_gaps()
+        });
         if !interruption.cancellation().forbid() {
             return result.map(|()| CommandProgress::Finished);
         }
+        self.experiment.cluster.attempts.was_cancelled = true;
         // A check that Ctrl-C has ended returns no error: it is undecided.
         if !matches!(result, Err(RunError::Cancelled)) {
             result?;
@@ -412,18 +433,8 @@ impl Runner {
         self.experiment.cluster.record(ScriptEvent::Settled)
     }
 
-    /// Does what the command `wait` does, for `longest`, or until the next whole millisecond after an event after
-    /// which `is_reached` holds.
-    ///
-    /// # Errors
-    /// If the run cannot continue.
-    pub fn wait_until(&mut self, longest: Span, is_reached: &mut WaitEnd<'_>) -> Result<(), RunError> {
-        wait_until(&mut self.experiment, longest, is_reached)?;
-        settle(&mut self.experiment)
-    }
-
     /// Executes all commands. With [`OnFinding::SkipRest`] it stops after the first finding.
-    fn run_all(&mut self, script: &Script, on_finding: OnFinding, err: &Sink) -> Result<(), RunError> {
+    fn run_all(&mut self, script: &Script, on_finding: OnFinding) -> Result<(), RunError> {
         let statements = &script.statements;
         self.report_gaps(script.warnings.gaps())?;
         if statements.is_empty() {
@@ -441,8 +452,10 @@ impl Runner {
                 && self.has_findings()
                 && let Some(next) = next
             {
-                let (script, line) = (&self.script_name, next.place.line);
-                err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script (--fail-fast)"))?;
+                if let Some((err, script)) = self.experiment.error_output() {
+                    let line = next.place.line;
+                    err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script (--fail-fast)"))?;
+                }
                 break;
             }
         }
@@ -493,6 +506,10 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue, or if a user's program had died unnoticed or did not exit as it should.
     pub fn end(&mut self) -> Result<(), RunError> {
+        self.with_reruns(Self::end_attempt)
+    }
+
+    fn end_attempt(&mut self) -> Result<(), RunError> {
         let experiment = &mut self.experiment;
         let _wait = experiment.cluster.interruption.begin_wait(|| match &experiment.workloads.running {
             Some(run) => {
@@ -592,7 +609,9 @@ impl Runner {
         let is_stop_debuggable = match error {
             Some(RunError::Node(failure)) => !failure.stderr.iter().any(|line| line.starts_with(NOT_STARTED)),
             Some(RunError::Limit(_)) => true,
-            Some(RunError::System(_) | RunError::Interrupted | RunError::Cancelled) | None => false,
+            Some(RunError::System(_) | RunError::Interrupted | RunError::Cancelled | RunError::Abandoned) | None => {
+                false
+            }
         };
         (self.has_findings() || is_stop_debuggable)
             && !cluster.goes_by_wall_clock()
@@ -612,7 +631,7 @@ impl Runner {
     pub fn record_stop(&mut self, error: &RunError) -> Result<(), RunError> {
         let reason = match error {
             // The full message contains paths, which differ between machines. It is printed on standard error only.
-            RunError::System(_) => "the environment failed".to_owned(),
+            RunError::System(_) | RunError::Abandoned => "the environment failed".to_owned(),
             RunError::Node(_) | RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => error.to_string(),
         };
         let text = reason.lines().next().unwrap_or_default();
@@ -633,7 +652,7 @@ impl Runner {
                 cluster.flood().or_else(|| cluster.conduct.storm.as_ref().map(MessageStorm::with_hint))
             }
             RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
-            RunError::System(_) => None,
+            RunError::System(_) | RunError::Abandoned => None,
         };
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
         let error = self.experiment.cluster.conduct.sanitizers.explain(&error.to_string());
@@ -678,15 +697,16 @@ impl Runner {
     /// Collects evidence from the beginning of the run, although no command needs it yet. The prompt does this, because
     /// `verify` may be typed later.
     pub fn expect_verify(&mut self) {
-        self.experiment.settings.wants_evidence = true;
+        self.configure(&(), |experiment, ()| experiment.settings.wants_evidence = true);
     }
 
     /// Simulates the disks of supervised servers from their start, although no command needs that yet. The prompt and
     /// searches do this, because they do not know their later commands.
     pub fn expect_disk_faults(&mut self, may_fail_reads: bool) {
-        let settings = &mut self.experiment.settings;
-        (settings.wants_disks, self.experiment.cluster.may_have_disks) = (true, true);
-        settings.may_fail_reads |= may_fail_reads;
+        self.configure(&may_fail_reads, |Experiment { settings, cluster, .. }, may_fail_reads| {
+            (settings.wants_disks, cluster.may_have_disks) = (true, true);
+            settings.may_fail_reads |= may_fail_reads;
+        });
     }
 
     /// Returns the faults that are in force on links.
@@ -726,7 +746,9 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue.
     pub fn await_service(&mut self, goal: &ServiceGoal, limit: Span) -> Result<bool, RunError> {
-        Ok(self.workload().is_some() && await_service(&mut self.experiment, goal, limit)?.is_none())
+        self.perform(&(goal.clone(), limit), |runner, (goal, limit)| {
+            Ok(runner.workload().is_some() && await_service(&mut runner.experiment, goal, *limit)?.is_none())
+        })
     }
 
     /// Returns whether a workload runs whose answers can be checked before its end.
@@ -740,7 +762,7 @@ impl Runner {
     /// # Errors
     /// If an observer fails.
     pub fn judge_workload_so_far(&mut self) -> Result<(), RunError> {
-        judge_so_far(&mut self.experiment)
+        self.perform(&(), |runner, ()| judge_so_far(&mut runner.experiment))
     }
 
     /// Returns the names of the checks and workloads that have held.
@@ -775,7 +797,7 @@ impl Runner {
 
     /// Forgets all gaps but the first `count`, because their command will not be in the script.
     pub fn truncate_gaps(&mut self, count: usize) {
-        self.experiment.gaps.truncate(count);
+        self.configure(&count, |experiment, count| experiment.gaps.truncate(*count));
     }
 
     /// Reports gaps that were found outside the run, such as in the text of its script.
@@ -783,7 +805,7 @@ impl Runner {
     /// # Errors
     /// If standard error cannot be written.
     pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
-        self.experiment.report_gaps(gaps)
+        self.perform(&Vec::from_iter(gaps), |runner, gaps| runner.experiment.report_gaps(gaps.clone()))
     }
 }
 

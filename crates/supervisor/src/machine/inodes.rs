@@ -10,6 +10,7 @@ use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_disk::HostInode;
 use splitbrain_host::original_file::OriginalFile;
 
+use crate::machine::changed_files::ChangeJournal;
 use crate::machine::journal::{Journal, JournalEntry};
 use crate::machine::mounts::{Mount, Mounts};
 
@@ -61,6 +62,8 @@ pub struct Inodes {
     /// For each date that stands for the real times of files, those of the file that has shown it last.
     pub hidden_times: BTreeMap<i64, Timestamps>,
     journal: Option<Journal>,
+    /// `None` in a sandbox, whose files all end with the attempt.
+    pub change_journal: Option<ChangeJournal>,
     /// The directory of the journal, which holds all files of the run.
     pub directory_of_nodes: Option<PathBuf>,
     /// The user's files that this node has removed, by length.
@@ -82,6 +85,7 @@ impl Inodes {
             hidden_times: BTreeMap::new(),
             last_created: (range + 1) << 29,
             journal: None,
+            change_journal: None,
             directory_of_nodes: None,
             removed_originals: BTreeMap::new(),
             changed: BTreeSet::new(),
@@ -93,6 +97,9 @@ impl Inodes {
     pub fn open_journal(&mut self, path: &Path) {
         self.journal = Journal::open(path);
         self.directory_of_nodes = path.parent().map(Path::to_owned);
+        if self.journal.is_some() {
+            self.change_journal = path.parent().and_then(|nodes| ChangeJournal::new(nodes, self.mounts.clone()));
+        }
     }
 
     /// Returns the virtual number of a file. At first sight it is derived from `name`, so that it does not

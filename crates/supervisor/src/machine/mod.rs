@@ -6,6 +6,7 @@
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
 //! | `removed_files.rs` | reports the removal of a user's file to the master |
+//! | `changed_files.rs` | describes the files of the host that programs change, for a rerun |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
@@ -16,6 +17,7 @@
 //!
 //! Deliberately missing: a virtual CPU model, and copies of the host's other files.
 
+mod changed_files;
 mod file_locks;
 mod file_times;
 pub mod inodes;

@@ -54,6 +54,7 @@ pub const PRIVATE: [&Mount; 3] = [&TMP, &SHARED_MEMORY, &RUN];
 const TABLE: [&Mount; 10] = [&ROOT, &PROC, &SYS, &CGROUP, &DEV, &TERMINALS, &SHARED_MEMORY, &RUN, &TMP, &NODES];
 
 /// The mounts by the host's device numbers.
+#[derive(Clone)]
 pub struct Mounts(Vec<(u64, &'static Mount)>);
 
 impl Mounts {

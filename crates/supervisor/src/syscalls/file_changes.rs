@@ -2,6 +2,7 @@
 //! notes the new file times.
 
 use std::fs::Metadata;
+use std::path::Path;
 
 use nix::libc;
 use rustix::fs::{AtFlags, CWD, utimensat};
@@ -28,6 +29,7 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let PathTarget::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Entry)? else {
         return Err(Errno::EXIST);
     };
+    supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
@@ -226,8 +228,18 @@ impl Supervisor {
         link: LastLink,
     ) -> Result<HostPath, Errno> {
         match self.locate(tid, syscall, arg, link)? {
-            PathTarget::Host(path) => Ok(path),
+            PathTarget::Host(path) => {
+                self.before_change(&path.for_supervisor, path.last_link);
+                Ok(path)
+            }
             PathTarget::Virtual(_) => Err(Errno::PERM),
+        }
+    }
+
+    /// Notes that a program is about to create, change or remove the file at a path.
+    pub fn before_change(&mut self, path: &Path, link: LastLink) {
+        if let Some(journal) = &mut self.inodes.change_journal {
+            journal.note_change(path, link == LastLink::Follow);
         }
     }
 

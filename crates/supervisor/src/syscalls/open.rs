@@ -118,6 +118,7 @@ fn open_host_file(
     supervisor.note_outside_open(tid, &path.for_supervisor, &file, flags);
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
         let length = (flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL)).then_some(0);
+        supervisor.before_change(&path.for_supervisor, LastLink::Follow);
         let change = supervisor.begin_truncate(&path.for_supervisor, &file, length)?;
         on_success(open, move |supervisor, fd| {
             supervisor.finish_change(change);
@@ -139,6 +140,7 @@ fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath,
     if path.last_link == LastLink::Follow {
         path.for_supervisor = end_of_links(path.for_supervisor);
     }
+    supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);

@@ -5,13 +5,14 @@
 //! and `control.rs` the operations that only some runtimes have.
 //!
 //! `interruption.rs` stops a run early, `cancellation.rs` stops one command of the prompt, and `waits.rs` tells the user
-//! what takes long.
+//! what takes long. `loops.rs` has the spin loops of which supervisors are told.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
 mod cancellation;
 mod control;
 mod interruption;
+mod loops;
 mod mailbox;
 mod memory;
 mod networked;
@@ -22,6 +23,7 @@ mod wall_clock;
 pub use cancellation::Cancellation;
 pub use control::{DiskAnswer, NetworkDevice, ProgramOutput, SteppedProcess, WallClockProgram};
 pub use interruption::{Interruption, SignalEffect};
+pub use loops::{LoopDiscovery, RunLoops};
 pub use mailbox::SupervisorMailbox;
 pub use memory::InMemory;
 #[cfg(test)]
@@ -242,6 +244,24 @@ pub trait Spawner {
     /// Saves the stacks of programs at a failure. Returns the lines to print under it.
     fn save_stacks(&self, _failure: &FailureMoment<'_>) -> String {
         String::new()
+    }
+
+    /// Returns the spin loops of which supervisors are told, or `None` if the run can never start again.
+    fn loops(&self) -> Option<&RunLoops> {
+        None
+    }
+
+    /// Returns why the run cannot start again now. In an interactive run, the user may have edited files.
+    fn obstacle_to_rerun(&self, _is_interactive: bool) -> Option<String> {
+        None
+    }
+
+    /// Resets all files for another attempt at the run. All hosts have been dropped.
+    ///
+    /// # Errors
+    /// A file cannot be removed or restored.
+    fn reset(&mut self) -> Result<(), SystemError> {
+        Ok(())
     }
 
     /// Starts a node that waits for `init`.

@@ -52,6 +52,8 @@ struct RunProgress {
     /// `None` without an [`OngoingRun`].
     lasted: Option<Duration>,
     computing: Option<NodeName>,
+    /// The time up to which the run repeats an earlier attempt.
+    rerun_until: Option<Time>,
 }
 
 /// A wait that lasts until this is dropped.
@@ -124,13 +126,21 @@ impl Waits {
     /// Lets `draw` show the progress of slow runs, if waits are [announced](Self::announce). It gets the most important
     /// part first, and no parts to erase the line.
     pub fn show_progress_with(&self, draw: fn(&[String])) {
-        self.0.progress.get_or_init(|| Mutex::new(RunProgress { draw, lasted: None, computing: None }));
+        self.0
+            .progress
+            .get_or_init(|| Mutex::new(RunProgress { draw, lasted: None, computing: None, rerun_until: None }));
     }
 
     /// Notes which node is in a step.
     pub fn note_computing(&self, node: Option<NodeName>) {
         if let Some(mut progress) = self.progress() {
             progress.computing = node;
+        }
+    }
+
+    pub(crate) fn note_rerun(&self, until: Option<Time>) {
+        if let Some(mut progress) = self.progress() {
+            progress.rerun_until = until;
         }
     }
 
@@ -157,6 +167,7 @@ impl Waits {
             let RunPosition { line, now } = self.position();
             let place = if line == 0 { "to the end".to_owned() } else { format!("line {line}") };
             let mut parts = vec![format!("running {place}"), format!("at {now} s")];
+            parts.extend(progress.rerun_until.map(|until| format!("repeating up to a spin loop at {until} s")));
             parts.extend(progress.computing.map(|node| format!("{node} is computing")));
             (progress.draw)(&parts);
         }

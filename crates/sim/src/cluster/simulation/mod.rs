@@ -18,6 +18,7 @@
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
 //!   `sanitizers.rs` collects the reports of sanitizers.
 //! - `conduct.rs` watches user programs for common errors.
+//! - `reruns.rs` abandons a run that must start again for a spin loop, and `attempts.rs` has what outlasts that.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
 //! - `wall_clock_run.rs` has the clock of a real-time run, and reads its programs. `wall_programs.rs` executes
@@ -35,6 +36,7 @@
 
 mod ahead;
 mod assertions;
+mod attempts;
 mod conduct;
 mod consoles;
 mod dates;
@@ -56,6 +58,7 @@ mod pauses;
 mod program_disks;
 mod program_ends;
 mod recovery;
+mod reruns;
 mod sanitizers;
 mod stall_log;
 mod state;

@@ -17,6 +17,7 @@ use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
 use crate::cluster::queue::EventQueue;
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::simulation::assertions::Assertions;
+use crate::cluster::simulation::attempts::Attempts;
 use crate::cluster::simulation::conduct::Conduct;
 use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
@@ -67,6 +68,7 @@ pub struct SimulatedCluster {
     pub(super) held: HeldMessages,
     pub(crate) endpoints: Endpoints,
     pub(crate) conduct: Conduct,
+    pub(crate) attempts: Attempts,
     /// The assertions that programs have reported.
     pub assertions: Assertions,
     /// The stalls of threads.
@@ -137,7 +139,8 @@ pub(super) struct AheadState {
 impl SimulatedCluster {
     /// Creates a cluster without nodes, at time 0.
     #[must_use]
-    pub fn new(seed: u64, spawner: Box<dyn Spawner>, trace: Trace, interruption: Interruption) -> Self {
+    pub fn new(seed: u64, spawner: Box<dyn Spawner>, mut trace: Trace, interruption: Interruption) -> Self {
+        trace.digest = spawner.loops().is_some().then(Default::default);
         let wall_clock = spawner.run_begins_by_wall_clock().then(|| WallClockRun::from(Time(0)));
         Self { seed, spawner, trace, interruption, wall_clock, ..Self::default() }
     }
@@ -176,7 +179,7 @@ impl SimulatedCluster {
     /// Returns whether the run was interrupted or has reached its limit of wall time, or the command is cancelled.
     #[must_use]
     pub fn must_end(&self) -> bool {
-        self.interruption.early_end().is_some() || self.interruption.cancellation().notice()
+        self.interruption.early_end().is_some() || !self.trace.is_muted() && self.interruption.cancellation().notice()
     }
 
     /// Sets the seed of all random draws.

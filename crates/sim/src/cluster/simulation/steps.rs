@@ -16,7 +16,7 @@ use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskOutput;
 use splitbrain_core::wire::envelope::StepHeader;
-use splitbrain_core::wire::supervisor::{Observation, SpinLoop};
+use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 
 use crate::cluster::disk::{DelayedEffect, DiskError, NodeState};
@@ -178,7 +178,7 @@ impl SimulatedCluster {
             node.runtime = host.runtime();
         }
         let is_supervised = node.capabilities().supervisor;
-        let stalls = if is_supervised { self.note_observations(name) } else { Vec::new() };
+        let stalls = if is_supervised { self.note_observations(name)? } else { Vec::new() };
         self.note_port_changes(name);
         if state == NodeState::Starting {
             self.begin_disk(name)?;
@@ -210,24 +210,23 @@ impl SimulatedCluster {
     }
 
     /// Takes what a supervisor has observed in a step. Returns the stalls, which the trace has after the step.
-    fn note_observations(&mut self, name: NodeName) -> Vec<Stall> {
+    fn note_observations(&mut self, name: NodeName) -> Result<Vec<Stall>, RunError> {
+        self.check_rerun(name)?;
         let node = self.node(name);
         let incarnation = node.incarnation;
-        let Some(supervisor) = node.supervisor() else { return Vec::new() };
+        let Some(supervisor) = node.supervisor() else { return Ok(Vec::new()) };
         let mut stalls = Vec::new();
         for observation in std::mem::take(&mut supervisor.observations) {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
-                Observation::FoundLoop(found) => {
-                    self.conduct.note_spin_loop(name, SpinLoop::Preempted(found.description));
-                }
+                Observation::FoundLoop(found) => self.note_found_loop(name, found)?,
                 Observation::Assertion(report) => self.assertions.note(name, self.now, report),
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
             }
         }
-        stalls
+        Ok(stalls)
     }
 
     /// Returns the failure of the sender, if a client has exited because it could not read a message.

@@ -20,7 +20,7 @@ const MAX_GAPS: usize = 1_000;
 #[derive(Default)]
 pub struct GapLog {
     /// Standard error, and the name of the script.
-    pub(super) output: Option<(Sink, String)>,
+    output: Option<(Sink, String)>,
     /// In the order in which they were reported.
     pub listed: Vec<Gap>,
     known: BTreeSet<Gap>,
@@ -34,6 +34,11 @@ impl GapLog {
     /// Creates a log that prints gaps to `err`.
     pub fn new(err: Sink, script_name: &str) -> Self {
         Self { output: Some((err, script_name.to_owned())), ..Self::default() }
+    }
+
+    /// Returns an empty log with the same output.
+    pub fn for_next_attempt(&self) -> Self {
+        Self { output: self.output.clone(), ..Self::default() }
     }
 
     /// Forgets all gaps but the first `count`.
@@ -57,6 +62,11 @@ impl GapLog {
 
 /// Gaps that are not events.
 impl Experiment {
+    /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
+    pub fn error_output(&self) -> Option<&(Sink, String)> {
+        if self.cluster.trace.is_muted() { None } else { self.gaps.output.as_ref() }
+    }
+
     /// Reports a gap, by default at the current command.
     pub fn report_gap(&mut self, mut gap: Gap) -> Result<(), RunError> {
         gap.line = gap.line.or(self.current().map(|(line, _)| *line));
@@ -73,7 +83,7 @@ impl Experiment {
                 }
             } else if self.gaps.add(&gap) {
                 self.cluster.trace.note_gap(&gap);
-                if let Some((err, script)) = &self.gaps.output {
+                if let Some((err, script)) = self.error_output() {
                     err.line(gap.in_script(script))?;
                 }
                 if let Some(line) = gap.line {

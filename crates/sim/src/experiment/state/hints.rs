@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, counted};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::cluster::SimulatedCluster;
@@ -112,11 +112,14 @@ impl Hints {
             if let SpinLoop::Preempted(place) = found
                 && self.told_loops.insert(found.clone())
             {
-                let hint = format!(
-                    "this run may not repeat: {node} was preempted in real time, in a loop that never blocks{}; make the \
+                let mut hint = format!(
+                    "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
                      loop block or sleep",
                     after_comma(place.as_deref())
                 );
+                if let Some(obstacle) = &cluster.attempts.obstacle {
+                    hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
+                }
                 gaps.push(Gap::warning(GapKind::HostFallback, hint));
             }
         }

@@ -51,7 +51,7 @@ impl Experiment {
     /// `is_earlier` says if the message is known not to be about the current one.
     pub(super) fn print_origin(&self, line: usize, message: &str, is_earlier: bool) -> Result<(), RunError> {
         let is_current = !is_earlier && self.current().is_some_and(|(current, _)| *current == line);
-        let Some((err, _)) = &self.gaps.output else { return Ok(()) };
+        let Some((err, _)) = self.error_output() else { return Ok(()) };
         let notes =
             if is_current { Vec::from_iter(self.origin_note()) } else { self.earlier_origin_notes(line, message) };
         for note in notes {

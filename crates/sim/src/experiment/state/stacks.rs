@@ -16,7 +16,7 @@ impl Experiment {
                 matches!(failure.error, ProtocolError::StepTimeout { .. } | ProtocolError::InitUnanswered)
             }
             RunError::Limit(_) | RunError::Interrupted => true,
-            RunError::System(_) | RunError::Cancelled => return,
+            RunError::System(_) | RunError::Cancelled | RunError::Abandoned => return,
         };
         self.print_stacks_of(&error.to_string(), is_hang, Some(error));
     }
@@ -32,7 +32,7 @@ impl Experiment {
             stops_run: stop.is_some(),
             time_of_run: &|node, reading| self.cluster.time_of_reading(node, reading),
         });
-        if let Some((err, _)) = &self.gaps.output {
+        if let Some((err, _)) = self.error_output() {
             for line in digest.lines() {
                 // An error is ignored: if standard error is closed, nobody can be told.
                 let _ = err.line(line);
