@@ -43,6 +43,8 @@ mod program_ends;
 #[cfg(target_arch = "x86_64")]
 mod progress;
 #[cfg(target_arch = "x86_64")]
+mod reruns;
+#[cfg(target_arch = "x86_64")]
 mod run_lines;
 #[cfg(target_arch = "x86_64")]
 mod sanitizers;

@@ -109,7 +109,9 @@ impl Hints {
             gaps.push(Gap::warning(GapKind::Other, storm.with_hint()));
         }
         for (found, node) in &cluster.conduct.spin_loops {
+            // The attempt before had no preemption, so the user has not seen this warning.
             if let SpinLoop::Preempted(place) = found
+                && !cluster.trace.is_muted()
                 && self.told_loops.insert(found.clone())
             {
                 let mut hint = format!(

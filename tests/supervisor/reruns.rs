@@ -1,0 +1,160 @@
+//! Tests that a run starts again when it meets a spin loop that changes memory, and that users do not notice.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::pseudo_terminal::seen::Seen;
+
+const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
+const SPIN: &str = "exec s1 \"./counter\"\n";
+const ECHO: &str = "run \"python3 echo.py\"\nnodes 2\nworkload echo rate=20 time=2s\n";
+const RERUN: &str = "the run starts again";
+
+/// A directory with the programs of `reruns/`, and the script `s.txt`.
+struct Project(TempDir);
+
+impl Project {
+    fn new(script: &str) -> Self {
+        let project = Self(tempfile::tempdir().unwrap());
+        let sources = [("counter.c", include_str!("reruns/counter.c")), ("echo.py", include_str!("reruns/echo.py"))];
+        for (name, text) in sources.into_iter().chain([("s.txt", script)]) {
+            fs::write(project.0.path().join(name), text).unwrap();
+        }
+        project.shell("cc -O2 -pthread -o counter counter.c");
+        project
+    }
+
+    /// Returns a project whose script runs a line of the shell before the loop.
+    fn spinning_after(line: &str) -> Self {
+        Self::new(&format!("{CLUSTER}exec s2 \"sh -c '{line}'\"\n{SPIN}"))
+    }
+
+    fn shell(&self, line: &str) -> String {
+        let output = Command::new("sh").args(["-ec", line]).current_dir(&self.0).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn master(&self, arguments: &str) -> String {
+        golden(&Run::start_in(self.0.path(), &Vec::from_iter(arguments.split(' ')), "").end())
+    }
+
+    /// Runs a command that must pass and repeat. Returns its output with the diagnostic log.
+    fn logged(&self, arguments: &str) -> String {
+        let mut master = master_in(self.0.path());
+        master.args(arguments.split(' ')).env("SPLITBRAIN_LOG", "master::script=info");
+        let said = golden(&Run::begin(&mut master, "").end());
+        assert!(said.starts_with("exit code: 0\n") && !said.contains("may not repeat"), "{said}");
+        said
+    }
+}
+
+fn assert_once(said: &str, parts: &[&str]) {
+    for part in parts {
+        assert_eq!(said.matches(part).count(), 1, "{part}: {said}");
+    }
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn everything_before_the_loop_happens_once_and_records_are_equal() {
+    let project = Project::new(&format!(
+        "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
+         exec s1 \"sh -c 'mkdir /tmp/d {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
+         crash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
+    ));
+    for record in ["a", "b"] {
+        let said = project.master(&format!("--out {record} s.txt"));
+        assert_once(&said, &["exit code: 1\n", "created\n", "failed: "]);
+        assert!(!said.contains("may not repeat"), "{said}");
+    }
+    assert_eq!(project.shell("diff -r a b; cat a/nodes/s1/log"), "up\nup\n");
+    assert_once(&project.shell("cat a/nodes/spin-loops.json"), &["finder"]);
+    project.master("--out a --force");
+    project.shell("test ! -e a/nodes/spin-loops.json");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn files_in_the_working_directory_are_restored() {
+    let project = Project::spinning_after("mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state");
+    project.shell("echo old > log; echo 1 > state");
+    assert_once(&project.logged("--out a s.txt"), &[RERUN]);
+    assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
+    for line in ["mv mine copy", "cp mine copy; echo > mine"] {
+        let project = Project::spinning_after(line);
+        project.shell("seq 200000 > mine");
+        let warning = ["this run may not repeat: s1", "because a program has changed `mine`"];
+        assert_once(&project.master("--out a s.txt"), &warning);
+        assert_once(&project.shell("seq 200000 | cmp - copy; cat a/trace.jsonl"), &warning);
+    }
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn an_attempt_that_differs_is_reported() {
+    let said = Project::spinning_after("./counter counter.c").master("s.txt");
+    assert_once(&said, &["exit code: 0\n", "the nodes wrote other bytes"]);
+    let said = Project::spinning_after("sleep $(./counter counter.c)").master("s.txt");
+    assert_once(&said, &["exit code: 4\n", "the nodes behaved differently the second time"]);
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn the_prompt_repeats_its_commands_silently() {
+    let project = Project::spinning_after("expr 4000 + 321");
+    let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+    let mut seen = Seen::start("dumb", master.args(["--out", "a"]).current_dir(&project.0));
+    for line in project.shell("cat s.txt").lines() {
+        seen.wait_for("> ");
+        seen.press(&format!("{line}\r"));
+        seen.wait_for("\n");
+    }
+    seen.wait_for("rounds: ");
+    seen.wait_for("> ");
+    assert_once(&seen.text, &["4321"]);
+    project.shell("test -e a/nodes/spin-loops.json");
+    seen.press("exit\r");
+}
+
+#[needs(cc, python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn replay_and_debug_reuse_the_loops_of_a_record() {
+    let project = Project::new(ECHO);
+    assert_once(&project.logged("--out a s.txt"), &[RERUN]);
+    assert_once(&project.logged("replay a"), &["identical output"]);
+    assert!(!project.logged("debug a/script.txt --core core").contains(RERUN));
+    assert_once(&project.logged("debug s.txt --core core2"), &[RERUN]);
+    project.shell("rm a/nodes/spin-loops.json");
+    assert_once(&project.master("replay a"), &["exit code: 1\n"]);
+}
+
+#[needs(cc, python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_schedule_of_a_search_finds_the_loop_itself() {
+    let project = Project::new(&format!("{ECHO}nemesis begin\nwait 1s\nnemesis end\n"));
+    let said = project.logged("explore s.txt --seeds 1..2 --jobs 1 --faults pause");
+    assert!(said.matches(RERUN).count() >= 2, "{said}");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn syscall_logs_and_sandboxes_start_empty() {
+    let project = Project::spinning_after("mkdir made /tmp/made");
+    project.shell("mkdir scripts ada; cp s.txt scripts; cp counter ada");
+    assert_once(&project.logged("grade --scripts scripts --seeds 1..1 --out grades ada"), &["1 of 1"]);
+    project.shell("! grep -r 'may not repeat' grades");
+    assert_once(&project.logged("show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
+}
