@@ -69,6 +69,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "SystemTime",
         &[
+            "crates/container/src/changed_files.rs",
             "crates/disk/src/outside.rs",
             "crates/host/src/original_file.rs",
             "crates/host/src/platform",

@@ -124,6 +124,7 @@ fn the_prompt_repeats_its_commands_silently() {
     assert_once(&seen.text, &["4321"]);
     project.shell("test -e a/nodes/spin-loops.json");
     seen.press("exit\r");
+    assert!(seen.end().success());
 }
 
 #[needs(cc, python3, ptrace)]
@@ -143,8 +144,8 @@ fn replay_and_debug_reuse_the_loops_of_a_record() {
 #[test]
 #[ignore = "slow"]
 fn each_schedule_of_a_search_finds_the_loop_itself() {
-    let project = Project::new(&format!("{ECHO}nemesis begin\nwait 1s\nnemesis end\n"));
-    let said = project.logged("explore s.txt --seeds 1..2 --jobs 1 --faults pause");
+    let project = Project::new(ECHO);
+    let said = project.logged("explore --script s.txt --seeds 1..2 --jobs 1");
     assert!(said.matches(RERUN).count() >= 2, "{said}");
 }
 

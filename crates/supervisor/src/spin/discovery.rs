@@ -47,7 +47,12 @@ impl LoopSearch {
 
 impl Supervisor {
     /// Examines an interrupted thread.
-    pub(super) fn examine_loop(&mut self, tid: Tid, search: &mut LoopSearch, now: Duration) -> Result<Sequel, ProbeEnd> {
+    pub(super) fn examine_loop(
+        &mut self,
+        tid: Tid,
+        search: &mut LoopSearch,
+        now: Duration,
+    ) -> Result<Sequel, ProbeEnd> {
         search.next_examination = now + now.saturating_sub(search.start);
         let last = search.suspect.take();
         let (wait, window) = self.observe_wait(tid, |window| anchor_of(window).is_some())?;
