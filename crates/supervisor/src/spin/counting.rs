@@ -17,23 +17,26 @@ use crate::instructions::INT3;
 use crate::maps::code_mappings;
 use crate::registers::Registers;
 use crate::spin::probe::ProbeEnd;
-use crate::spin::state::{CountedLoop, LoopBreakpoint};
+use crate::spin::state::{CountedLoop, LoopBreakpoint, LoopPhase};
 use crate::spin::stepping::Stepper;
-use crate::spin::waiting::{ExecutedInstruction, LoopKind, WINDOWS, WaitLoop, classify};
+use crate::spin::waiting::{ExecutedInstruction, LoopKind, MAX_WINDOW, MIN_WINDOW, SHORT_WINDOW, WaitLoop, classify};
 use crate::state::Supervisor;
+use crate::time::{MILLISECOND, Nanoseconds};
 use crate::tracing::Sequel;
 
-/// The hits without a syscall before a thread is first observed, and between later observations.
-const FIRST_OBSERVED_HIT: u64 = 512;
-const HITS_PER_OBSERVATION: u64 = 4_096;
+/// The hits without a syscall between two observations. A counter in CPython has outgrown the cached integers by then.
+const HITS_PER_OBSERVATION: u64 = 1_100;
 /// After so many, a thread computes at full speed until its next syscall.
-const MAX_HITS: u64 = HITS_PER_OBSERVATION;
-/// The same, in a step in which an earlier attempt has found a loop. These take about 15 s.
-const MAX_HITS_BEFORE_EXPECTED_LOOP: u64 = 1 << 20;
+const MAX_HITS: u64 = 2 * HITS_PER_OBSERVATION;
+/// The same, in a step in which an earlier attempt has found a loop. These take up to 10 s.
+const MAX_HITS_BEFORE_EXPECTED_LOOP: u64 = 1 << 17;
 /// A thread has seen what others have changed after two laps. They are taken in single steps if they are so short.
-const MAX_STEPPED_LAP: usize = 400;
-/// So many steps of a longer lap show that the thread is still in it.
-const STEPS_OF_LONG_LAP: usize = 128;
+const MAX_STEPPED_LAP: usize = 48;
+/// So many steps of a longer lap show that the thread is still in its loop.
+const STEPS_OF_LONG_LAP: usize = 24;
+/// Only a whole lap shows whether the loop has found work. One is stepped through at most so often.
+const WHOLE_LAP_INTERVAL: Nanoseconds = 100 * MILLISECOND;
+const MAX_STEPS_OF_WHOLE_LAP: usize = 1_000;
 const MAX_COUNTED_LOOPS: usize = 16;
 
 impl Supervisor {
@@ -45,7 +48,7 @@ impl Supervisor {
         let thread = &mut self.tasks[tid];
         let (pid, is_mapping) = (thread.pid, thread.last_syscall == libc::SYS_mmap);
         thread.spin.hits = 0;
-        thread.spin.has_woken_in_loop = std::mem::take(&mut thread.spin.is_paused_in_loop);
+        thread.spin.phase = if thread.spin.phase == LoopPhase::Paused { LoopPhase::Woken } else { LoopPhase::Unknown };
         let process = &mut self.tasks[pid];
         let has_threads = process.threads.len() > 1;
         let counting = &mut process.spin.counting;
@@ -88,6 +91,12 @@ impl Supervisor {
     pub fn on_loop_breakpoint(&mut self, tid: Tid, registers: Registers) -> io::Result<Sequel> {
         let (pid, anchor) = (self.tasks[tid].pid, registers.0.rip);
         registers.store(tid)?;
+        let spin = &mut self.tasks[tid].spin;
+        if spin.phase == LoopPhase::Waiting {
+            spin.phase = LoopPhase::Paused;
+            let has_worked = spin.idle.is_none();
+            return self.pause_loop(tid, has_worked).map(|()| Sequel::EndTurn);
+        }
         // A child of `vfork` may have set it.
         self.tasks[pid].spin.counting.breakpoints.entry(anchor).and_modify(|it| it.is_set = true);
         self.set_loop_breakpoints(pid, false);
@@ -96,81 +105,92 @@ impl Supervisor {
         if self.tasks[tid].spin.hits > if is_expected { MAX_HITS_BEFORE_EXPECTED_LOOP } else { MAX_HITS } {
             return Ok(Sequel::Resume);
         }
-        let sequel = self.pause_if_waiting(tid, anchor);
+        let checked = self.check_for_wait(tid, anchor, is_expected);
         self.set_loop_breakpoints(pid, true);
-        sequel.or_else(|end| self.after_probe(tid, end))
+        checked.map_or_else(|end| self.after_probe(tid, end), |()| Ok(Sequel::Resume))
     }
 
-    fn pause_if_waiting(&mut self, tid: Tid, anchor: Address) -> Result<Sequel, ProbeEnd> {
+    /// Steps over a breakpoint. If the thread turns out to wait, it pauses at its next hit.
+    fn check_for_wait(&mut self, tid: Tid, anchor: Address, is_expected: bool) -> Result<(), ProbeEnd> {
         self.execute_instruction(tid)?;
         let hits = self.tasks[tid].spin.hits;
-        let mut loops = Vec::new();
-        if hits == FIRST_OBSERVED_HIT || hits.is_multiple_of(HITS_PER_OBSERVATION) {
-            loops.push(self.learn_loop(tid, anchor)?);
-        } else if hits.is_power_of_two() {
-            let known = &self.tasks.process_of(tid).spin.counting.loops;
-            loops.extend(known.iter().filter(|it| it.anchor == anchor && it.min_hits <= hits).cloned());
-        }
+        let observations = if hits.is_multiple_of(HITS_PER_OBSERVATION) { hits / HITS_PER_OBSERVATION } else { 0 };
         // Nothing could end the loop of a lone thread, so it runs into the step limit.
-        if loops.is_empty() || self.is_only_thread() {
-            return Ok(Sequel::Resume);
+        if !(hits.is_power_of_two() || observations.is_power_of_two()) || self.is_only_thread() {
+            return Ok(());
         }
-        let repeated = self.follow_loops(tid, loops)?;
+        let has_left_loop = if hits.is_power_of_two() {
+            self.follow_known_loops(tid, anchor)?.min_hits == 0 && hits > 1
+        } else {
+            self.learn_loop(tid, anchor, if is_expected { MAX_WINDOW } else { SHORT_WINDOW })?;
+            true
+        };
         let spin = &mut self.tasks[tid].spin;
-        if spin.has_woken_in_loop && repeated.min_hits == 0 && hits > 1 {
-            // It has left the loop in between.
+        if std::mem::replace(&mut spin.phase, LoopPhase::Waiting) == LoopPhase::Woken && has_left_loop {
             spin.idle = None;
         }
-        spin.is_paused_in_loop = true;
-        let has_worked = spin.idle.is_none();
-        self.pause_loop(tid, has_worked)?;
-        Ok(Sequel::EndTurn)
+        Ok(())
     }
 
-    fn learn_loop(&mut self, tid: Tid, anchor: Address) -> Result<Rc<CountedLoop>, ProbeEnd> {
-        let (wait, window) = self.observe_wait(tid, |_| true)?;
+    fn learn_loop(&mut self, tid: Tid, anchor: Address, max_window: usize) -> Result<(), ProbeEnd> {
+        let (wait, window) = self.observe_wait(tid, max_window, |_| true)?;
         let hits = window.iter().filter(|it| it.position.address == anchor).count();
         if hits == 0 {
             return Err(ProbeEnd::NoCycle);
         }
-        let (min_hits, min_steps) = match wait.lap_steps {
-            steps @ ..=MAX_STEPPED_LAP => (0, 2 * steps),
-            steps => (2 + (hits * steps / window.len()) as u64, STEPS_OF_LONG_LAP),
+        let min_hits = match wait.lap_steps {
+            ..=MAX_STEPPED_LAP => 0,
+            steps => (1 + (2 * hits * steps / window.len()) as u64).min(HITS_PER_OBSERVATION / 2),
         };
-        let learned = Rc::new(CountedLoop { wait, anchor, min_hits: min_hits.min(FIRST_OBSERVED_HIT / 2), min_steps });
         let loops = &mut self.tasks.process_of_mut(tid).spin.counting.loops;
-        loops.push_front(Rc::clone(&learned));
+        loops.push_front(Rc::new(CountedLoop { wait, anchor, min_hits }));
         loops.truncate(MAX_COUNTED_LOOPS);
-        Ok(learned)
+        Ok(())
     }
 
-    /// Steps a thread for as long as it stays in one of these loops, until it may pause at the anchor.
-    fn follow_loops(&mut self, tid: Tid, mut loops: Vec<Rc<CountedLoop>>) -> Result<Rc<CountedLoop>, ProbeEnd> {
-        let (mut stepper, mut steps) = (self.stepper(tid)?, 1);
+    /// Steps a thread until it is known to be in a loop in which a thread has waited before. Returns that loop.
+    fn follow_known_loops(&mut self, tid: Tid, anchor: Address) -> Result<Rc<CountedLoop>, ProbeEnd> {
+        let (spin, now) = (&self.tasks[tid].spin, self.clock.now());
+        let may_have_work = spin.last_whole_lap <= self.spin.last_activity;
+        let takes_whole_lap = may_have_work && now >= spin.last_whole_lap + WHOLE_LAP_INTERVAL;
+        let steps_in = |known: &CountedLoop| match known.min_hits {
+            0 => 2 * known.wait.lap_steps,
+            _ if takes_whole_lap => known.wait.lap_steps.min(MAX_STEPS_OF_WHOLE_LAP),
+            _ => STEPS_OF_LONG_LAP,
+        };
+        let mut loops = self.tasks.process_of(tid).spin.counting.loops.clone();
+        loops.retain(|it| it.anchor == anchor && it.min_hits <= spin.hits);
+        let (mut stepper, mut steps) = (self.stepper(tid)?, 0);
         while !loops.is_empty() {
-            if let Some(repeated) = loops.iter().find(|it| steps >= it.min_steps && it.anchor == stepper.next_address())
-            {
+            if let Some(repeated) = loops.iter().find(|it| steps >= steps_in(it)) {
+                if takes_whole_lap {
+                    self.tasks[tid].spin.last_whole_lap = now;
+                }
                 return Ok(Rc::clone(repeated));
             }
             let instruction = stepper.step(self)?;
             steps += 1;
-            loops.retain(|it| it.wait.includes(&instruction) && steps <= it.min_steps + it.wait.lap_steps);
+            loops.retain(|it| it.wait.includes(&instruction));
         }
         Err(ProbeEnd::NoCycle)
     }
 
-    /// Steps through ever longer windows, until one shows that a thread waits. Returns that one too.
+    /// Steps through an ever longer window, until it shows that a thread waits. Returns the window too.
     pub(super) fn observe_wait(
         &mut self,
         tid: Tid,
+        mut max_window: usize,
         is_long_enough: impl Fn(&[ExecutedInstruction]) -> bool,
     ) -> Result<(WaitLoop, Vec<ExecutedInstruction>), ProbeEnd> {
-        let mut stepper = self.stepper(tid)?;
-        for length in WINDOWS {
-            let window = (0..length).map(|_| stepper.step(self)).collect::<Result<Vec<_>, _>>()?;
+        let (mut stepper, mut window) = (self.stepper(tid)?, Vec::new());
+        while window.len() < max_window {
+            for _ in 0..window.len().max(MIN_WINDOW) {
+                window.push(stepper.step(self)?);
+            }
             match classify(&window) {
                 LoopKind::Waits(wait) if is_long_enough(&window) => return Ok((wait, window)),
-                LoopKind::Waits(_) | LoopKind::Unclear => {}
+                LoopKind::Waits(_) => max_window = MAX_WINDOW,
+                LoopKind::Unclear => {}
                 LoopKind::Computes => break,
             }
         }

@@ -8,28 +8,33 @@ use std::time::Duration;
 
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::wire::loops::{FoundLoop, KnownLoop, LoopPlace};
+use splitbrain_sys::thread_cpu_time;
 
 use crate::abi::Address;
 use crate::ids::Tid;
 use crate::maps::mapping_at;
 use crate::spin::pacing::hits_per_probe;
 use crate::spin::probe::{Probe, ProbeEnd};
-use crate::spin::waiting::{ExecutedInstruction, WaitLoop, anchor_of};
+use crate::spin::waiting::{ExecutedInstruction, MAX_WINDOW, SHORT_WINDOW, WaitLoop, anchor_of};
 use crate::state::Supervisor;
 use crate::tracing::Sequel;
 
 /// How long a thread computes before its first examination, and between two that have to agree.
 const FIRST_EXAMINATION_AFTER: Duration = Duration::from_millis(250);
 const CONFIRMATION_AFTER: Duration = Duration::from_millis(80);
+/// From then on, an examination may take a second.
+const LONG_EXAMINATION_AFTER: Duration = Duration::from_secs(2);
+/// A process computes for so many times the supervisor's cost of a failed examination, before it gets another.
+const BACKOFF_PER_COST: u32 = 16;
 /// A younger counter starts again and again, as `n % 1000000` does. The loop may check its flag only then.
 const MIN_COUNTER_AGE: i128 = 200_000_000;
 /// At some instructions CPython has its bookkeeping in a register, so one failed search for a cycle says little.
-const CONFIRMATIONS_IN_CPYTHON: u32 = 6;
+const CONFIRMATIONS_IN_CPYTHON: u32 = 3;
 
 /// The examinations of a thread since its last stop. The times are user CPU times of its process.
 pub struct LoopSearch {
     start: Duration,
-    pub next_examination: Duration,
+    next_examination: Duration,
     suspect: Option<Suspect>,
 }
 
@@ -46,11 +51,21 @@ impl LoopSearch {
 }
 
 impl Supervisor {
+    pub(super) fn is_examination_due(&self, tid: Tid, search: &LoopSearch) -> bool {
+        let due = search.next_examination.max(self.tasks.process_of(tid).spin.next_examination);
+        self.user_time_of(tid) >= due && !self.is_only_thread()
+    }
+
     /// Examines an interrupted thread.
-    pub(super) fn examine_loop(&mut self, tid: Tid, search: &mut LoopSearch, now: Duration) -> Result<Sequel, ProbeEnd> {
-        search.next_examination = now + now.saturating_sub(search.start);
-        let last = search.suspect.take();
-        let (wait, window) = self.observe_wait(tid, |window| anchor_of(window).is_some())?;
+    pub(super) fn examine_loop(&mut self, tid: Tid, search: &mut LoopSearch) -> Result<Sequel, ProbeEnd> {
+        let (pid, now, start) = (self.tasks[tid].pid, self.user_time_of(tid), thread_cpu_time());
+        let (elapsed, last) = (now.saturating_sub(search.start), search.suspect.take());
+        search.next_examination = now + elapsed / 2;
+        let max_window = if elapsed < LONG_EXAMINATION_AFTER { SHORT_WINDOW } else { MAX_WINDOW };
+        let is_long_enough = |window: &[_]| anchor_of(window).is_some();
+        let (wait, window) = self.observe_wait(tid, max_window, is_long_enough).inspect_err(|_| {
+            self.tasks[pid].spin.next_examination = now + thread_cpu_time().saturating_sub(start) * BACKOFF_PER_COST;
+        })?;
         let anchor = anchor_of(&window).expect("the window is long enough");
         log::debug!(target: SCHEDULER, "host tid {tid} seems to wait at {anchor:#x}, in laps of {}", wait.lap_steps);
         if wait.counter_age.is_some_and(|age| age < MIN_COUNTER_AGE) {

@@ -164,8 +164,8 @@ impl Supervisor {
         let now = self.user_time_of(tid);
         let search = search.get_or_insert_with(|| Box::new(LoopSearch::new(now)));
         let may_follow = registers.number() < 0 && !self.watchdog.is_over_limit();
-        if may_follow && now >= search.next_examination && !self.is_only_thread() {
-            return self.examine_loop(tid, search, now).or_else(|end| self.after_probe(tid, end));
+        if may_follow && self.is_examination_due(tid, search) {
+            return self.examine_loop(tid, search).or_else(|end| self.after_probe(tid, end));
         }
         let may_probe = may_follow && now >= self.tasks[pid].spin.next_probe;
         if may_probe {

@@ -57,8 +57,9 @@ pub struct ProcessSpin {
     pub hot_memory: MemorySnapshot,
     pub checks: CheckSchedule,
     pub has_poller: bool,
-    /// The user CPU time before which it is not probed again. Depends on real time.
+    /// The user CPU time before which it is not probed, and not examined again. Both depend on real time.
     pub next_probe: Duration,
+    pub next_examination: Duration,
     /// Whether one of its threads has been preempted in real time, so that the run may not repeat anyway.
     pub was_preempted: bool,
     pub counting: LoopCounting,
@@ -87,9 +88,20 @@ pub struct LoopBreakpoint {
 pub struct CountedLoop {
     pub wait: WaitLoop,
     pub anchor: Address,
-    /// The hits, and then the single steps, that a thread takes before it pauses.
+    /// The hits that a thread takes before it pauses; 0 if it takes single steps instead.
     pub min_hits: u64,
-    pub min_steps: usize,
+}
+
+/// Where a thread is with respect to the known loops.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum LoopPhase {
+    #[default]
+    Unknown,
+    /// It pauses at its next hit.
+    Waiting,
+    Paused,
+    /// Its last stop was a pause.
+    Woken,
 }
 
 /// The samples of a process that reads the clock. A syscall resets all but their total.
@@ -119,9 +131,9 @@ pub struct ThreadSpin {
     pub event_loop: EventLoop,
     /// Its hits of known loops since its last stop.
     pub hits: u64,
-    /// Whether it pauses in a known loop, and whether its last stop was such a pause.
-    pub is_paused_in_loop: bool,
-    pub has_woken_in_loop: bool,
+    pub phase: LoopPhase,
+    /// When it was last stepped through a whole lap of one.
+    pub last_whole_lap: Nanoseconds,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
     /// How often it has read the TSC since its last intercepted syscall or pause.

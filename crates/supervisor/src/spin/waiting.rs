@@ -11,9 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::abi::Address;
 
-/// The lengths of windows. Each is four times as long as the one before.
-pub const WINDOWS: [usize; 4] = [1 << 10, 1 << 12, 1 << 14, MAX_WINDOW];
-const MAX_WINDOW: usize = 1 << 16;
+/// The lengths of windows. A step takes up to 25 µs in a virtual machine, and few loops need more than the second.
+pub const MIN_WINDOW: usize = 1 << 9;
+pub const SHORT_WINDOW: usize = 1 << 13;
+pub const MAX_WINDOW: usize = 1 << 16;
 /// A bound that is so many instructions away is not reached within the default step limit.
 const HORIZON: i128 = 500_000_000_000;
 /// With more values of one instruction that neither recur nor count, no longer window is tried.
@@ -22,8 +23,8 @@ const MAX_IRREGULAR_VALUES: usize = 64;
 const MAX_COUNTERS: usize = 8;
 /// Fewer values may rise by chance.
 const MIN_COUNTER_VALUES: usize = 8;
-/// With fewer, the ends of the window could decide which instruction is the anchor.
-const MIN_ANCHOR_HITS: usize = 64;
+/// With fewer, a random branch could decide which instruction is the anchor.
+const MIN_ANCHOR_HITS: usize = 24;
 
 /// An instruction in one frame. The stack pointer tells the levels of a recursion apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,10 +59,11 @@ enum ValueKind {
 type ValueSource = (CodePosition, ValueKind);
 
 impl ExecutedInstruction {
-    fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> {
+    fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> + use<> {
+        let position = self.position;
         let address = (ValueKind::Address, self.accessed[0].unwrap_or_default().into());
         let margin = self.margin.map(|it| (ValueKind::Margin { modulus: it.modulus }, it.difference));
-        std::iter::once(address).chain(margin).map(|(kind, value)| ((self.position, kind), value))
+        std::iter::once(address).chain(margin).map(move |(kind, value)| ((position, kind), value))
     }
 }
 
@@ -79,7 +81,7 @@ pub struct WaitLoop {
     recurring: BTreeSet<(ValueSource, i128)>,
     /// The comparisons of its counters.
     counters: BTreeSet<ValueSource>,
-    /// Within so many instructions everything has recurred.
+    /// Within so many instructions each instruction has recurred.
     pub lap_steps: usize,
     /// For how many instructions the youngest counter has moved away from its bound.
     pub counter_age: Option<i128>,
@@ -89,6 +91,7 @@ pub struct WaitLoop {
 struct Occurrences {
     first: usize,
     last: usize,
+    count: usize,
     longest_gap: usize,
 }
 
@@ -100,10 +103,9 @@ struct Trend {
 
 pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
     let (mut found, mut changing) = (WaitLoop::default(), BTreeMap::<_, Vec<_>>::new());
-    for ((source, value), seen) in occurrences(window) {
+    for ((source, value), seen) in occurrences(window, ExecutedInstruction::values) {
         if seen.last - seen.first >= window.len() / 4 {
             found.recurring.insert((source, value));
-            found.lap_steps = found.lap_steps.max(seen.longest_gap);
         } else {
             changing.entry(source).or_default().push((seen.first, value));
         }
@@ -128,14 +130,19 @@ pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
         }
         found.counters.insert(source);
     }
+    found.lap_steps = occurrences(window, |it| [it.position]).values().map(|it| it.longest_gap).max().unwrap_or(0);
     if is_unclear { LoopKind::Unclear } else { LoopKind::Waits(found) }
 }
 
-fn occurrences(window: &[ExecutedInstruction]) -> BTreeMap<(ValueSource, i128), Occurrences> {
+fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
+    window: &[ExecutedInstruction],
+    values_of: impl Fn(&ExecutedInstruction) -> I,
+) -> BTreeMap<T, Occurrences> {
     let mut all = BTreeMap::new();
     for (step, instruction) in window.iter().enumerate() {
-        for value in instruction.values() {
-            let seen = all.entry(value).or_insert(Occurrences { first: step, last: step, longest_gap: 0 });
+        for value in values_of(instruction) {
+            let seen = all.entry(value).or_insert(Occurrences { first: step, last: step, count: 0, longest_gap: 0 });
+            seen.count += 1;
             (seen.longest_gap, seen.last) = (seen.longest_gap.max(step - seen.last), step);
         }
     }
@@ -186,14 +193,17 @@ impl WaitLoop {
 /// Returns the instruction at which a thread pauses, if the window is long enough to tell: the first of the most
 /// frequent ones in the outermost frame. There, the functions that the loop calls hold no lock.
 pub fn anchor_of(window: &[ExecutedInstruction]) -> Option<Address> {
+    // Only whole laps count, so that the ends of the window do not matter.
+    let rarest = occurrences(window, |it| [it.position]).into_values().min_by_key(|it| it.count)?;
     let mut counts = BTreeMap::<_, usize>::new();
     let outermost = window.iter().map(|it| it.position.stack).max()?;
-    for instruction in window.iter().filter(|it| it.position.stack == outermost) {
+    for instruction in window[rarest.first..rarest.last].iter().filter(|it| it.position.stack == outermost) {
         *counts.entry(instruction.position.address).or_default() += 1;
     }
     let most = *counts.values().max()?;
     let is_long_enough = most >= MIN_ANCHOR_HITS || window.len() == MAX_WINDOW;
-    let tolerance = (most / 12).max(1);
+    // A rare round may take another path.
+    let tolerance = most / 16;
     counts.into_iter().find(|(_, count)| is_long_enough && count + tolerance >= most).map(|(address, _)| address)
 }
 
@@ -280,6 +290,6 @@ mod tests {
         for start in 0..two_rounds.len() {
             assert_eq!(anchor_of(&path[start..][..1_021]), Some(20));
         }
-        assert_eq!(anchor_of(&path[..100]), None);
+        assert_eq!(anchor_of(&path[..80]), None);
     }
 }
