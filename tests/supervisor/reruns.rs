@@ -154,8 +154,10 @@ fn each_schedule_of_a_search_finds_the_loop_itself() {
 #[ignore = "slow"]
 fn syscall_logs_and_sandboxes_start_empty() {
     let project = Project::spinning_after("mkdir made /tmp/made");
-    project.shell("mkdir scripts ada; cp s.txt scripts; cp counter ada");
-    assert_once(&project.logged("grade --scripts scripts --seeds 1..1 --out grades ada"), &["1 of 1"]);
-    project.shell("! grep -r 'may not repeat' grades");
+    project.shell(
+        "echo 'expect exec s2 \"ls\" contains made' >> s.txt; mkdir scripts ada; cp s.txt scripts; cp counter ada",
+    );
+    let said = project.logged("grade --scripts scripts --seeds 1..1 --out grades ada");
+    assert_once(&Vec::from_iter(said.split_whitespace()).join(" "), &[RERUN, "ada 1 of 1"]);
     assert_once(&project.logged("show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
 }

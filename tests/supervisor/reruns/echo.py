@@ -1,13 +1,13 @@
-# An echo server that runs `counter` for its fifth message. Its responses have the count.
+# An echo server that runs `counter` for its fifth message. The ids of its responses depend on the count.
 import json
 import subprocess
 import sys
 
-rounds = ""
+rounds = 0
 for number, line in enumerate(sys.stdin, 1):
     message = json.loads(line)
     if number == 5:
-        rounds = subprocess.check_output("./counter", text=True)
+        rounds = int(subprocess.check_output("./counter").split()[1])
     body = message["body"]
-    body.update(type=body["type"] + "_ok", in_reply_to=body.pop("msg_id"), rounds=rounds)
+    body.update(type=body["type"] + "_ok", in_reply_to=body.pop("msg_id"), msg_id=rounds + number)
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}))

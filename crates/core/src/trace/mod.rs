@@ -16,7 +16,6 @@ mod message;
 mod migration;
 mod observer;
 mod packet;
-mod prefix;
 mod problem;
 mod recording;
 mod saved_trace;
@@ -34,9 +33,10 @@ pub use json_line::JsonLine;
 pub use link_faults::{FaultChange, LinkGroups};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use migration::upgrade_finding;
-pub use observer::{EventHeader, Interest, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
+pub use observer::{
+    EventHeader, Interest, Leader, Measure, Observer, PrefixDigest, ServerActivity, ServerMachine, Trace,
+};
 pub use packet::{PacketFate, packet_body, packet_in_body};
-pub use prefix::PrefixDigest;
 pub use problem::{Exhibit, LostElement, Problem, WriteConflict, WriteOrder};
 pub use recording::{MachineStart, RecordingLines, write_output};
 pub use saved_trace::{

@@ -4,10 +4,12 @@
 
 use std::any::Any;
 
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
 use crate::base::{NodeName, SystemError, Time};
 use crate::gap::Gap;
 use crate::machine::Payload;
-use crate::trace::{Event, FaultChange, MessageName, PacketFate, PrefixDigest};
+use crate::trace::{Event, FaultChange, MessageName, NodeEvent, PacketFate, ScriptEvent};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -246,5 +248,29 @@ impl Trace {
             }
         }
         result
+    }
+}
+
+/// Shows whether an attempt at a run has repeated the last one. Unlike the trace hash, it formats nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PrefixDigest {
+    /// The times of all events, and which of them are steps, printed lines and findings.
+    pub order: u64,
+    /// The bytes of those.
+    pub content: u64,
+}
+
+impl PrefixDigest {
+    fn add(&mut self, at: Time, event: &Event<'_>) {
+        let (kind, bytes): (u64, &[u8]) = match event {
+            Event::Node(_, NodeEvent::Step { outputs, .. }) => (1, outputs),
+            Event::Node(_, NodeEvent::Printed { text }) | Event::Script(ScriptEvent::Printed { text }) => {
+                (2, text.as_bytes())
+            }
+            Event::Script(ScriptEvent::Finding { text, .. }) => (3, text.as_bytes()),
+            _ => (0, &[]),
+        };
+        self.order = xxh3_64_with_seed(&at.0.to_le_bytes(), self.order ^ kind);
+        self.content = xxh3_64_with_seed(bytes, self.content);
     }
 }
