@@ -7,6 +7,8 @@ mod any_program;
 #[cfg(target_arch = "x86_64")]
 mod assertions;
 #[cfg(target_arch = "x86_64")]
+mod autobind;
+#[cfg(target_arch = "x86_64")]
 mod bug_examples;
 #[cfg(target_arch = "x86_64")]
 mod clocks;
@@ -50,6 +52,8 @@ mod run_lines;
 mod sanitizers;
 mod setup;
 #[cfg(target_arch = "x86_64")]
+mod socket_buffers;
+#[cfg(target_arch = "x86_64")]
 mod socket_sequences;
 #[cfg(target_arch = "x86_64")]
 mod sockets;
@@ -63,6 +67,8 @@ mod stream_faults;
 mod syscall_log;
 #[cfg(target_arch = "x86_64")]
 mod syscall_loops;
+#[cfg(target_arch = "x86_64")]
+mod variables;
 #[cfg(target_arch = "x86_64")]
 mod waits;
 #[cfg(target_arch = "x86_64")]
