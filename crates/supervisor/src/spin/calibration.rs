@@ -10,9 +10,10 @@ use std::io;
 
 use nix::libc;
 
+use crate::abi::Address;
 use crate::ids::Tid;
 use crate::registers::Registers;
-use crate::spin::state::{Calibration, GrowingWork};
+use crate::spin::state::{GrowingWork, WorkSamples};
 use crate::state::Supervisor;
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::tracing::Sequel;
@@ -29,10 +30,13 @@ const READS_PER_SAMPLE: u64 = 12;
 const MAX_SAMPLES_IN_A_ROW: u64 = 32;
 /// Backoffs double too, but stop below this.
 const MIN_WORK: u32 = 1 << 18;
-/// The pauses double, from a millisecond to about a minute.
-const MAX_PAUSES: u32 = 16;
+/// The pauses grow fourfold with the work, from a millisecond to about a minute.
+const MAX_GROWTHS: u32 = 8;
+/// A calibration is mostly repeated, so the pauses continue for so many reads, if these come from nearby frames.
+const READS_AFTER_GROWTH: u32 = 64;
+const MAX_STACK_DISTANCE: u64 = 256;
 
-impl Calibration {
+impl WorkSamples {
     /// Returns after how many reads the next sample is taken.
     pub fn reads_per_sample(&self, is_go: bool) -> u64 {
         match self.work {
@@ -46,23 +50,47 @@ impl Calibration {
     }
 
     /// Adds a sample. Returns how long the thread pauses, if so.
-    fn add(&mut self, sample: Vec<u32>) -> Option<Nanoseconds> {
+    fn add(&mut self, stack: Address, sample: Vec<u32>) -> Option<Nanoseconds> {
         self.samples += 1;
         self.samples_in_a_row += 1;
         if let Some(work) = &mut self.work {
-            // The first pause may have come between two rounds.
-            if work.pauses == 1 || work.pauses < MAX_PAUSES && sample.get(work.index) >= Some(&work.amount) {
-                work.pauses += 1;
-                return Some(MILLISECOND << (work.pauses - 1));
+            if work.reads_left > 0 {
+                return work.pause_at(stack, &sample);
             }
             *self = Self::default();
         }
         let [first, second] = std::mem::take(&mut self.last_samples);
         let amounts = first.iter().zip(&second).zip(&sample);
         let index = amounts.map(|((first, second), third)| [*first, *second, *third]).position(is_growing);
-        self.work = index.map(|index| GrowingWork { index, amount: sample[index], pauses: 1 });
+        self.work = index.map(|index| GrowingWork {
+            index,
+            amount: sample[index],
+            stack,
+            growths: 0,
+            has_just_grown: true,
+            reads_left: READS_AFTER_GROWTH,
+        });
         self.last_samples = [second, sample];
         self.work.is_some().then_some(MILLISECOND)
+    }
+}
+
+impl GrowingWork {
+    fn pause_at(&mut self, stack: Address, sample: &[u32]) -> Option<Nanoseconds> {
+        self.reads_left -= 1;
+        if stack.abs_diff(self.stack) > MAX_STACK_DISTANCE {
+            return None;
+        }
+        if stack == self.stack {
+            let amount = *sample.get(self.index)?;
+            // A long pause covers one round. What the thread does after the loop must not get any.
+            (self.growths, self.has_just_grown) = match amount > std::mem::replace(&mut self.amount, amount) {
+                true => ((self.growths + 1).min(MAX_GROWTHS), true),
+                false if self.has_just_grown => (self.growths, false),
+                false => (0, false),
+            };
+        }
+        Some(MILLISECOND << (2 * self.growths))
     }
 }
 
@@ -107,10 +135,11 @@ impl Supervisor {
         let process = self.tasks.process_of_mut(tid);
         let libc::user_regs_struct { rbx, rbp, r12, r13, r14, r15, rsp, .. } = *registers;
         // Go calls the vDSO on another stack.
-        let stack = process.memory.peek_bytes(if process.is_go { r12 } else { rsp }, SAMPLED_STACK_BYTES);
+        let stack = if process.is_go { r12 } else { rsp };
+        let top = process.memory.peek_bytes(stack, SAMPLED_STACK_BYTES);
         let mut sample = [rbx, rbp, r12, r13, r14, r15].map(|value| value as u32).to_vec();
-        sample.extend(stack.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
-        process.spin.calibration.add(sample).map(|pause| self.clock.deadline_in(pause))
+        sample.extend(top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
+        process.spin.calibration.add(stack, sample).map(|pause| self.clock.deadline_in(pause))
     }
 
     /// Notes a syscall. Any but a read of a clock ends the loop.
@@ -125,7 +154,7 @@ impl Supervisor {
         if had_given_up && number == libc::SYS_futex {
             return;
         }
-        *calibration = Calibration { samples: calibration.samples, ..Calibration::default() };
+        (calibration.samples_in_a_row, calibration.reads_by_syscall, calibration.last_samples) = Default::default();
         if had_given_up {
             process.load_vdso_reads();
             process.schedule_sample();
@@ -138,13 +167,13 @@ mod tests {
     use super::*;
 
     fn pauses_ms(amounts: &[u32]) -> Vec<u64> {
-        let mut calibration = Calibration::default();
-        amounts.iter().map(|amount| calibration.add(vec![7, *amount]).unwrap_or(0) / MILLISECOND).collect()
+        let mut calibration = WorkSamples::default();
+        amounts.iter().map(|amount| calibration.add(0, vec![7, *amount]).unwrap_or(0) / MILLISECOND).collect()
     }
 
     #[test]
-    fn pauses_double_until_the_work_starts_anew() {
-        assert_eq!(pauses_ms(&[100, 10_000, 1_000_000, 1_000_000, 10_000_000, 10, 1_000]), [0, 0, 1, 2, 4, 0, 0]);
+    fn pauses_grow_until_the_work_starts_anew() {
+        assert_eq!(pauses_ms(&[100, 10_000, 1_000_000, 1_000_000, 10_000_000, 10, 10]), [0, 0, 1, 1, 4, 4, 1]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::io;
 use std::rc::Rc;
 
 use nix::libc;
+use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::wire::loops::LoopPlace;
 
 use crate::abi::Address;
@@ -28,7 +29,7 @@ use crate::tracing::Sequel;
 const HITS_PER_OBSERVATION: u64 = 1_100;
 /// After so many, a thread computes at full speed until its next syscall.
 const MAX_HITS: u64 = 2 * HITS_PER_OBSERVATION;
-/// The same, in a step in which an earlier attempt has found a loop. These take up to 10 s.
+/// The most hits in a step in which an earlier attempt has found a loop. These take up to 10 s.
 const MAX_HITS_BEFORE_EXPECTED_LOOP: u64 = 1 << 17;
 /// A thread has seen what others have changed after two laps. They are taken in single steps if they are so short.
 const MAX_STEPPED_LAP: usize = 48;
@@ -138,6 +139,7 @@ impl Supervisor {
         if hits == 0 {
             return Err(ProbeEnd::NoCycle);
         }
+        log::debug!(target: SCHEDULER, "thread {} waits at {anchor:#x}, in laps of {}", self.tasks.log_id(tid), wait.lap_steps);
         let min_hits = match wait.lap_steps {
             ..=MAX_STEPPED_LAP => 0,
             steps => (1 + (2 * hits * steps / window.len()) as u64).min(HITS_PER_OBSERVATION / 2),

@@ -99,7 +99,8 @@ impl Supervisor {
         has_changed
     }
 
-    /// Does the same in a large process. Its parked threads can see a change only in the pages that their loops touch.
+    /// Stands for [`Self::remember_memory`] in a large process. Its
+    /// parked threads can see a change only in the pages that their loops touch.
     fn remember_touched_pages(&mut self, tid: Tid, pages: &BTreeSet<Address>, stack: Address) -> bool {
         let pid = self.tasks[tid].pid;
         let spin = &self.tasks[pid].spin;

@@ -63,7 +63,7 @@ pub struct ProcessSpin {
     /// Whether one of its threads has been preempted in real time, so that the run may not repeat anyway.
     pub was_preempted: bool,
     pub counting: LoopCounting,
-    pub calibration: Calibration,
+    pub calibration: WorkSamples,
     pub is_cpython: OnceCell<bool>,
 }
 
@@ -104,9 +104,9 @@ pub enum LoopPhase {
     Woken,
 }
 
-/// The samples of a process that reads the clock. A syscall resets all but their total.
+/// The samples of a process that reads the clock. A syscall resets all but their total and the work.
 #[derive(Default)]
-pub struct Calibration {
+pub struct WorkSamples {
     pub samples: u64,
     pub samples_in_a_row: u64,
     pub reads_by_syscall: u64,
@@ -118,7 +118,12 @@ pub struct Calibration {
 pub struct GrowingWork {
     pub index: usize,
     pub amount: u32,
-    pub pauses: u32,
+    /// The stack pointer at the loop's reads of the clock.
+    pub stack: Address,
+    /// How often in a row the amount has grown in spite of the pauses.
+    pub growths: u32,
+    pub has_just_grown: bool,
+    pub reads_left: u32,
 }
 
 #[derive(Default)]
