@@ -106,13 +106,13 @@ impl Supervisor {
         if self.tasks[tid].spin.hits > if is_expected { MAX_HITS_BEFORE_EXPECTED_LOOP } else { MAX_HITS } {
             return Ok(Sequel::Resume);
         }
-        let checked = self.check_for_wait(tid, anchor, is_expected);
+        let checked = self.check_for_wait(tid, is_expected);
         self.set_loop_breakpoints(pid, true);
         checked.map_or_else(|end| self.after_probe(tid, end), |()| Ok(Sequel::Resume))
     }
 
     /// Steps over a breakpoint. If the thread turns out to wait, it pauses at its next hit.
-    fn check_for_wait(&mut self, tid: Tid, anchor: Address, is_expected: bool) -> Result<(), ProbeEnd> {
+    fn check_for_wait(&mut self, tid: Tid, is_expected: bool) -> Result<(), ProbeEnd> {
         self.execute_instruction(tid)?;
         let hits = self.tasks[tid].spin.hits;
         let observations = if hits.is_multiple_of(HITS_PER_OBSERVATION) { hits / HITS_PER_OBSERVATION } else { 0 };
@@ -121,9 +121,9 @@ impl Supervisor {
             return Ok(());
         }
         let has_left_loop = if hits.is_power_of_two() {
-            self.follow_known_loops(tid, anchor)?.min_hits == 0 && hits > 1
+            self.follow_known_loops(tid)?.min_hits == 0 && hits > 1
         } else {
-            self.learn_loop(tid, anchor, if is_expected { MAX_WINDOW } else { SHORT_WINDOW })?;
+            self.learn_loop(tid, if is_expected { MAX_WINDOW } else { SHORT_WINDOW })?;
             true
         };
         let spin = &mut self.tasks[tid].spin;
@@ -133,46 +133,57 @@ impl Supervisor {
         Ok(())
     }
 
-    fn learn_loop(&mut self, tid: Tid, anchor: Address, max_window: usize) -> Result<(), ProbeEnd> {
+    fn learn_loop(&mut self, tid: Tid, max_window: usize) -> Result<(), ProbeEnd> {
         let (wait, window) = self.observe_wait(tid, max_window, |_| true)?;
-        let hits = window.iter().filter(|it| it.position.address == anchor).count();
+        let breakpoints = &self.tasks.process_of(tid).spin.counting.breakpoints;
+        let hits = window.iter().filter(|it| breakpoints.contains_key(&it.position.address)).count();
         if hits == 0 {
             return Err(ProbeEnd::NoCycle);
         }
-        log::debug!(target: SCHEDULER, "thread {} waits at {anchor:#x}, in laps of {}", self.tasks.log_id(tid), wait.lap_steps);
+        log::debug!(target: SCHEDULER, "thread {} waits in laps of {}", self.tasks.log_id(tid), wait.lap_steps);
         let min_hits = match wait.lap_steps {
             ..=MAX_STEPPED_LAP => 0,
             steps => (1 + (2 * hits * steps / window.len()) as u64).min(HITS_PER_OBSERVATION / 2),
         };
         let loops = &mut self.tasks.process_of_mut(tid).spin.counting.loops;
-        loops.push_front(Rc::new(CountedLoop { wait, anchor, min_hits }));
+        loops.push_front(Rc::new(CountedLoop { wait, min_hits }));
         loops.truncate(MAX_COUNTED_LOOPS);
         Ok(())
     }
 
     /// Steps a thread until it is known to be in a loop in which a thread has waited before. Returns that loop.
-    fn follow_known_loops(&mut self, tid: Tid, anchor: Address) -> Result<Rc<CountedLoop>, ProbeEnd> {
+    fn follow_known_loops(&mut self, tid: Tid) -> Result<Rc<CountedLoop>, ProbeEnd> {
         let (spin, now) = (&self.tasks[tid].spin, self.clock.now());
-        let may_have_work = spin.last_whole_lap <= self.spin.last_activity;
-        let takes_whole_lap = may_have_work && now >= spin.last_whole_lap + WHOLE_LAP_INTERVAL;
+        let is_stale = |last: Nanoseconds| last <= self.spin.last_activity && now >= last + WHOLE_LAP_INTERVAL;
+        let takes_whole_lap = spin.last_whole_lap.is_none_or(is_stale);
         let steps_in = |known: &CountedLoop| match known.min_hits {
             0 => 2 * known.wait.lap_steps,
             _ if takes_whole_lap => known.wait.lap_steps.min(MAX_STEPS_OF_WHOLE_LAP),
             _ => STEPS_OF_LONG_LAP,
         };
         let mut loops = self.tasks.process_of(tid).spin.counting.loops.clone();
-        loops.retain(|it| it.anchor == anchor && it.min_hits <= spin.hits);
-        let (mut stepper, mut steps) = (self.stepper(tid)?, 0);
-        while !loops.is_empty() {
-            if let Some(repeated) = loops.iter().find(|it| steps >= steps_in(it)) {
+        let has_all_candidates = loops.iter().all(|it| it.min_hits <= spin.hits);
+        loops.retain(|it| it.min_hits <= spin.hits);
+        let Some(longest) = loops.iter().map(|it| it.wait.lap_steps).max() else { return Err(ProbeEnd::NoCycle) };
+        let mut stepper = self.stepper(tid)?;
+        for steps in 1..=3 * longest {
+            let instruction = stepper.step(self)?;
+            loops.retain(|it| it.wait.includes(&instruction) != Some(false));
+            if loops.is_empty() {
+                break;
+            }
+            if let Some(repeated) =
+                loops.iter().find(|it| steps >= steps_in(it) && it.wait.includes(&instruction).is_some())
+            {
                 if takes_whole_lap {
-                    self.tasks[tid].spin.last_whole_lap = now;
+                    self.tasks[tid].spin.last_whole_lap = Some(now);
                 }
                 return Ok(Rc::clone(repeated));
             }
-            let instruction = stepper.step(self)?;
-            steps += 1;
-            loops.retain(|it| it.wait.includes(&instruction));
+        }
+        // Before that, the loop may only have been too long to be a candidate.
+        if has_all_candidates {
+            self.tasks[tid].spin.last_whole_lap = None;
         }
         Err(ProbeEnd::NoCycle)
     }

@@ -16,11 +16,12 @@ impl EventLoop {
     /// Returns the deadline of an `epoll_wait` that has found nothing.
     pub fn pace(&mut self, now: Nanoseconds, deadline: Option<Nanoseconds>) -> Option<Nanoseconds> {
         if deadline != Some(now) {
-            self.end_polling();
+            self.end_polling(now);
             self.last_deadline = deadline;
             return deadline;
         }
         self.empty_polls += 1;
+        (self.polls_at_that_time, self.last_poll) = (self.polls_at(now) + 1, now);
         let is_near_deadline = self.last_deadline.is_some_and(|last| last.abs_diff(now) <= MILLISECOND);
         let is_due = match self.rounds_down {
             true => self.empty_polls > FREE_POLLS_WHEN_ROUNDING,
@@ -34,10 +35,14 @@ impl EventLoop {
     }
 
     /// Notes that the thread does something else.
-    pub fn end_polling(&mut self) {
-        // Time has ended the loop if the last poll was a pause.
-        self.rounds_down |= self.pauses > 0 && self.empty_polls == FREE_POLLS + self.pauses;
+    pub fn end_polling(&mut self, now: Nanoseconds) {
+        // A loop that ends as soon as time has passed was waiting for that.
+        self.rounds_down |= self.empty_polls > FREE_POLLS && self.polls_at(now) <= 1;
         (self.empty_polls, self.pauses) = (0, 0);
+    }
+
+    fn polls_at(&self, now: Nanoseconds) -> u64 {
+        if self.last_poll == now { self.polls_at_that_time } else { 0 }
     }
 }
 

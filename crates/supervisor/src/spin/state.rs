@@ -87,7 +87,6 @@ pub struct LoopBreakpoint {
 
 pub struct CountedLoop {
     pub wait: WaitLoop,
-    pub anchor: Address,
     /// The hits that a thread takes before it pauses; 0 if it takes single steps instead.
     pub min_hits: u64,
 }
@@ -137,8 +136,8 @@ pub struct ThreadSpin {
     /// Its hits of known loops since its last stop.
     pub hits: u64,
     pub phase: LoopPhase,
-    /// When it was last stepped through a whole lap of one.
-    pub last_whole_lap: Nanoseconds,
+    /// When it was last stepped through a whole lap of one, unless it has been seen elsewhere since.
+    pub last_whole_lap: Option<Nanoseconds>,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
     /// How often it has read the TSC since its last intercepted syscall or pause.
@@ -176,6 +175,8 @@ pub struct EventLoop {
     /// How often in a row it has found nothing with a zero timeout, and how often it has paused for that.
     pub empty_polls: u64,
     pub pauses: u64,
+    pub last_poll: Nanoseconds,
+    pub polls_at_that_time: u64,
     /// The deadline of its last wait with a timeout.
     pub last_deadline: Option<Nanoseconds>,
     /// Whether it has once polled until a timer was due.

@@ -78,7 +78,13 @@ impl Stepper {
                 None => Some(self.result(&instruction, memory, accessed[0])?),
             };
         }
-        Ok(ExecutedInstruction { position, accessed, margin })
+        let reads_bytecode = is_bookkeeping && instruction.mnemonic() == Mnemonic::Movzx;
+        Ok(ExecutedInstruction {
+            position,
+            accessed,
+            margin,
+            bytecode: if reads_bytecode { accessed[0] } else { None },
+        })
     }
 
     fn accessed_addresses(&self, instruction: &Instruction) -> [Option<Address>; 2] {

@@ -102,7 +102,7 @@ impl Supervisor {
                 Block(reason, thread.spin.event_loop.pace(self.clock.now(), deadline))
             }
             _ => {
-                thread.spin.event_loop.end_polling();
+                thread.spin.event_loop.end_polling(self.clock.now());
                 action
             }
         }

@@ -48,6 +48,8 @@ pub struct ExecutedInstruction {
     pub accessed: [Option<Address>; 2],
     /// The comparison on which it depends.
     pub margin: Option<Margin>,
+    /// The address of the bytecode that it reads, in CPython.
+    pub bytecode: Option<Address>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,6 +83,8 @@ pub struct WaitLoop {
     recurring: BTreeSet<(ValueSource, i128)>,
     /// The comparisons of its counters.
     counters: BTreeSet<ValueSource>,
+    /// In CPython this identifies the loop better, because each new value of a counter is a new object.
+    bytecode: BTreeSet<Address>,
     /// Within so many instructions each instruction has recurred.
     pub lap_steps: usize,
     /// For how many instructions the youngest counter has moved away from its bound.
@@ -131,6 +135,7 @@ pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
         found.counters.insert(source);
     }
     found.lap_steps = occurrences(window, |it| [it.position]).values().map(|it| it.longest_gap).max().unwrap_or(0);
+    found.bytecode = window.iter().filter_map(|it| it.bytecode).collect();
     if is_unclear { LoopKind::Unclear } else { LoopKind::Waits(found) }
 }
 
@@ -176,9 +181,12 @@ fn trend_of(values: &[(usize, i128)], modulus: Option<i128>) -> Option<Trend> {
 }
 
 impl WaitLoop {
-    /// Returns whether a thread that has executed this instruction may still be waiting here.
-    pub fn includes(&self, instruction: &ExecutedInstruction) -> bool {
-        instruction.values().all(|value| self.recurring.contains(&value) || self.counters.contains(&value.0))
+    /// Returns whether a thread that has executed this instruction is still in this loop, if the instruction tells.
+    pub fn includes(&self, instruction: &ExecutedInstruction) -> Option<bool> {
+        if !self.bytecode.is_empty() {
+            return instruction.bytecode.map(|address| self.bytecode.contains(&address));
+        }
+        Some(instruction.values().all(|value| self.recurring.contains(&value) || self.counters.contains(&value.0)))
     }
 
     /// Returns whether a later window shows the same loop. One that compares `i / 1000` has moved on.
@@ -212,7 +220,12 @@ mod tests {
     use super::*;
 
     fn at(stack: Address, address: Address) -> ExecutedInstruction {
-        ExecutedInstruction { position: CodePosition { stack, address }, accessed: [None; 2], margin: None }
+        ExecutedInstruction {
+            position: CodePosition { stack, address },
+            accessed: [None; 2],
+            margin: None,
+            bytecode: None,
+        }
     }
 
     fn comparing(modulus: Option<i128>, margin_in_round: impl Fn(i128) -> i128) -> LoopKind {
