@@ -118,6 +118,12 @@ pub enum SyncTarget {
         start: u64,
         end: u64,
     },
+    /// The range of an `msync`, which [`DiskModel::Journal`] extends to whole folios.
+    MappedRange {
+        file: HostInode,
+        start: u64,
+        end: u64,
+    },
     Directory(HostInode),
     Everything,
 }
@@ -137,14 +143,21 @@ impl SyncTarget {
     #[must_use]
     pub fn file(self) -> Option<HostInode> {
         match self {
-            Self::File(file) | Self::FileRange { file, .. } => Some(file),
+            Self::File(file) | Self::FileRange { file, .. } | Self::MappedRange { file, .. } => Some(file),
             Self::Directory(_) | Self::Everything => None,
         }
     }
 
     fn pages(self, model: DiskModel) -> Range<u64> {
         match (self, model) {
-            (Self::FileRange { start, end, .. }, DiskModel::Posix) => pages_around(&(start..end)),
+            (Self::FileRange { start, end, .. } | Self::MappedRange { start, end, .. }, DiskModel::Posix) => {
+                pages_around(&(start..end))
+            }
+            (Self::MappedRange { start, end, .. }, DiskModel::Journal) => {
+                /// The largest unit in which Linux writes a file back.
+                const FOLIO_BYTES: u64 = 2 << 20;
+                pages_around(&(start / FOLIO_BYTES * FOLIO_BYTES..end.next_multiple_of(FOLIO_BYTES)))
+            }
             _ => WHOLE_FILE,
         }
     }
@@ -462,9 +475,10 @@ impl UndoLog {
     /// Begins a sync, which has no effect until it is finished.
     pub fn start_sync(&mut self, target: SyncTarget) -> StartedSync {
         let id = match target {
-            SyncTarget::File(inode) | SyncTarget::FileRange { file: inode, .. } | SyncTarget::Directory(inode) => {
-                self.ids.get(&inode).copied()
-            }
+            SyncTarget::File(inode)
+            | SyncTarget::FileRange { file: inode, .. }
+            | SyncTarget::MappedRange { file: inode, .. }
+            | SyncTarget::Directory(inode) => self.ids.get(&inode).copied(),
             SyncTarget::Everything => None,
         };
         if let Some(id) = id {
@@ -480,7 +494,7 @@ impl UndoLog {
     #[must_use]
     pub fn has_writes_for(&self, sync: StartedSync) -> bool {
         match sync.target {
-            SyncTarget::File(_) | SyncTarget::FileRange { .. } => {
+            SyncTarget::File(_) | SyncTarget::FileRange { .. } | SyncTarget::MappedRange { .. } => {
                 let log = sync.id.and_then(|id| self.files.get(&id));
                 log.is_some_and(|log| log.has_unsynced_writes_in(&sync.target.pages(self.model)))
             }
@@ -513,7 +527,8 @@ impl UndoLog {
             (SyncTarget::Directory(_), DiskModel::Posix) => {
                 self.keep_names(|entry| entry.position <= last && id.is_some_and(|id| entry.change.is_in(id)));
             }
-            (SyncTarget::File(_) | SyncTarget::FileRange { .. }, DiskModel::Posix) => {}
+            (SyncTarget::File(_) | SyncTarget::FileRange { .. } | SyncTarget::MappedRange { .. }, DiskModel::Posix) => {
+            }
         }
         if let Some(id) = id {
             let pages = target.pages(self.model);

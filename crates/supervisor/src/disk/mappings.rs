@@ -55,6 +55,6 @@ impl Supervisor {
         });
         let Some((file, name)) = file else { return SyncEnd::default() };
         let end = mapping.offset + (until.min(mapping.addresses.end) - mapping.addresses.start);
-        self.sync_disk(SyncTarget::FileRange { file, start: mapping.offset, end }, &name)
+        self.sync_disk(SyncTarget::MappedRange { file, start: mapping.offset, end }, &name)
     }
 }

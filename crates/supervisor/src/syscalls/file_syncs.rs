@@ -58,6 +58,8 @@ pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
 /// An `mprotect` that makes memory writable, on a node with a simulated disk.
 pub fn mprotect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [address, length, ..] = syscall.args();
+    // glibc grows its heaps like this, page by page. A page that has been read tells quickly that it is private.
+    supervisor.tasks.process_of(tid).memory.peek::<u8>(address);
     let mappings = shared_mappings_in(tid.as_pid(), address..address.saturating_add(length));
     for path in mappings.into_iter().filter_map(|mapping| mapping.path) {
         supervisor.map_on_disk(tid, path.as_ref());
