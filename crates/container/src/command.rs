@@ -25,6 +25,7 @@ pub const SUPERVISOR_COMMAND: [&str; 6] = ["/proc/self/exe", "node", "--parent",
 /// Returns a command that runs the program `master` as a node process, which ends when the process `parent` ends. The
 /// caller appends the role of the process and the arguments of that role.
 pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {
+    splitbrain_sys::leave_tracee_mode();
     let mut command = Command::new(master);
     command.arg("node").arg("--parent").arg(parent.to_string());
     command

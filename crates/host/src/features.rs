@@ -83,6 +83,7 @@ impl HostFeature {
         if !platform().is_linux() {
             return Some(NOT_LINUX.to_owned());
         }
+        splitbrain_sys::leave_tracee_mode();
         let mut command = Command::new(master);
         command.args(["node", "--parent", &std::process::id().to_string(), "probe", &(self as usize).to_string()]);
         // A signal from the terminal must not make a probe fail.

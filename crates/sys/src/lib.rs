@@ -7,7 +7,9 @@
 mod inheritance;
 #[cfg(target_os = "linux")]
 mod linux;
+mod tracee_mode;
 
 pub use inheritance::{adopt_fd, is_ignored, pass_fd, start_new_session};
 #[cfg(target_os = "linux")]
 pub use linux::*;
+pub use tracee_mode::{enter_tracee_mode, leave_tracee_mode};
