@@ -29,7 +29,6 @@ use splitbrain_sim::cluster::{
     how_it_died,
 };
 
-use crate::activity::activity_below;
 use crate::cpus::{THIS_THREAD, allowed_cpus};
 use crate::listener::ListenerMonitor;
 use crate::log_tail::{LogTail, MAX_TAIL_BYTES};
@@ -77,8 +76,9 @@ pub struct NodePipes {
     pub is_debugged: bool,
     /// Whether [`NodePipes::close`] has killed the process.
     is_ended: bool,
-    /// What the program did when it was last silent for long, in this exchange.
-    activity: Activity,
+    /// Whether only a supervisor writes to the pipe. It writes nothing unasked, and the pipe ends with it, so the master
+    /// need not poll.
+    pub is_supervisor: bool,
     /// Present from `init` until a program under test has answered it.
     listener: Option<ListenerMonitor>,
 }
@@ -118,7 +118,7 @@ impl NodePipes {
             interruption,
             is_debugged: false,
             is_ended: false,
-            activity: Activity::Waits,
+            is_supervisor: false,
             listener: None,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
@@ -164,7 +164,8 @@ impl NodePipes {
 
     fn step_timeout(&self) -> ProtocolError {
         let ignores_init = |monitor: &ListenerMonitor| monitor.ignores_init(has_unread(self.input.as_ref()));
-        if self.activity == Activity::Waits && self.listener.as_ref().is_some_and(ignores_init) {
+        let activity = self.watchdog.last_activity();
+        if activity == Activity::Waits && self.listener.as_ref().is_some_and(ignores_init) {
             // The question whether it flushes would mislead.
             return ProtocolError::InitUnanswered;
         }
@@ -172,7 +173,7 @@ impl NodePipes {
             line: Quoted::of_length(&self.given, self.given_length),
             seconds: self.watchdog.limit.as_secs(),
             last: None,
-            activity: self.activity,
+            activity,
         }
     }
 
@@ -195,6 +196,11 @@ impl NodePipes {
         }
     }
 
+    /// Returns whether the node's output needs no polls.
+    fn is_trusted(&self) -> bool {
+        self.process.is_built_in() || self.is_supervisor && self.listener.is_none()
+    }
+
     /// Returns whether the pipe has something to read, or has ended.
     fn is_readable(&self, within: PollTimeout) -> bool {
         let mut pipes = [PollFd::new(self.output.get_ref().as_fd(), PollFlags::POLLIN)];
@@ -204,7 +210,7 @@ impl NodePipes {
     /// Waits until there is something to read, or the node has died. The end of the pipe alone does not show that: a
     /// process that the node has started may outlive it, and keep the pipe open.
     fn await_output(&mut self) -> Result<(), ProtocolError> {
-        if self.process.is_built_in() {
+        if self.is_trusted() {
             return Ok(());
         }
         while !self.is_readable(PollTimeout::from(SILENCE_MS)) {
@@ -213,14 +219,6 @@ impl NodePipes {
                 && !self.is_readable(PollTimeout::ZERO)
             {
                 return Err(self.explain_death(status));
-            }
-            if let NodeProcess::Guard(guard) = self.process {
-                let activity = activity_below(guard);
-                log::debug!(target: PROCESSES, "{} is silent: {activity:?}", self.name);
-                // A program that is being killed no longer shows what it did.
-                if !self.watchdog.has_killed(self.process) {
-                    self.activity = activity;
-                }
             }
             self.poll_listener()?;
         }
@@ -338,7 +336,7 @@ impl NodePipes {
     /// Sends lines whose exchanges have not begun, as far as the pipe has room for them. Returns the number of bytes
     /// that were sent.
     pub fn send_ahead(&mut self, lines: &[u8]) -> usize {
-        if !self.process.is_built_in() && self.is_readable(PollTimeout::ZERO) {
+        if lines.is_empty() || !self.is_trusted() && self.is_readable(PollTimeout::ZERO) {
             return 0;
         }
         // An error is ignored here, and found when the first of these exchanges begins.
@@ -352,8 +350,10 @@ impl NodePipes {
     pub fn send_rest(&mut self, rest: &[u8]) -> Result<(), ProtocolError> {
         if !self.is_debugged {
             self.watchdog.begin(self.name, self.process);
+            if self.is_supervisor {
+                splitbrain_sys::enter_tracee_mode();
+            }
         }
-        self.activity = Activity::Waits;
         self.write(rest)
     }
 
@@ -366,7 +366,7 @@ impl NodePipes {
         self.note_given(line);
         // Before the first exchange this check would depend on how fast the program starts. A line that comes too early
         // is then found in the answer.
-        if !is_first && !self.process.is_built_in() && self.is_readable(PollTimeout::ZERO) {
+        if !is_first && !self.is_trusted() && self.is_readable(PollTimeout::ZERO) {
             return Err(self.explain_unexpected_output());
         }
         self.send_rest(line)
@@ -409,6 +409,7 @@ impl NodePipes {
 
     /// See [`Host::kill`](splitbrain_sim::cluster::Host::kill).
     pub fn kill(&mut self) {
+        splitbrain_sys::leave_tracee_mode();
         // The node may have died in a step, and the run may continue after that.
         self.watchdog.end();
         // After the end of a process its number may belong to another one, so only a living one is killed.

@@ -128,7 +128,7 @@ impl ProcessHost {
     fn speaker(&self) -> Speaker {
         match self.has_speaker() {
             true => Speaker::Anybody,
-            false if self.pipes.process.is_built_in() => Speaker::BuiltIn,
+            false if self.pipes.process.is_built_in() || self.runtime == Runtime::SupervisedSockets => Speaker::BuiltIn,
             false => Speaker::Itself,
         }
     }
@@ -187,6 +187,7 @@ impl ProcessHost {
                 if begun.is_ok() && !self.has_speaker() {
                     self.pipes.join_master();
                 }
+                self.pipes.is_supervisor = begun.is_ok() && self.runtime.capabilities().supervisor;
                 begun
             }
             StepInput::Input(_) | StepInput::DiskSpace(_) => self.read_step(header.step, output),

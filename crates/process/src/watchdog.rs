@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_sim::cluster::{Interruption, Waits};
+use splitbrain_sim::cluster::{Activity, Interruption, Waits};
 
+use crate::activity::activity_below;
 use crate::node_process::NodeProcess;
 use crate::timer_thread::TimerThread;
 
@@ -28,8 +29,8 @@ struct WatchState {
     /// The node that works. The watchdog reads this only in long steps, so the master practically never waits for the
     /// lock.
     node: Mutex<Option<(NodeName, NodeProcess)>>,
-    /// The node that the watchdog has killed last.
-    killed: Mutex<Option<NodeProcess>>,
+    /// The node that the watchdog has killed last, and what it did then.
+    killed: Mutex<Option<(NodeProcess, Activity)>>,
 }
 
 /// The step that the watchdog saw at its last tick.
@@ -93,7 +94,13 @@ impl Watchdog {
     /// Returns whether the watchdog has killed this node.
     #[must_use]
     pub fn has_killed(&self, process: NodeProcess) -> bool {
-        get(&self.watched.killed) == Some(process)
+        get(&self.watched.killed).is_some_and(|(killed, _)| killed == process)
+    }
+
+    /// Returns what the last node did when the watchdog killed it.
+    #[must_use]
+    pub fn last_activity(&self) -> Activity {
+        get(&self.watched.killed).map_or(Activity::Unknown, |(_, activity)| activity)
     }
 }
 
@@ -121,13 +128,18 @@ impl WatchState {
     /// Kills the node at the tick that reaches the limit. Before that, tells the user of the step.
     fn handle_long_step(&self, seen: &mut SeenStep, tick: Duration, limit: Duration, interruption: &Interruption) {
         let Some((name, process)) = get(&self.node) else { return };
+        let activity = || match process {
+            NodeProcess::Guard(guard) => activity_below(guard),
+            NodeProcess::Node(_) => Activity::Waits,
+        };
         if seen.lasted < limit {
+            log::debug!(target: PROCESSES, "{name} is silent: {:?}", activity());
             let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());
             // The step began up to a tick before it was first seen.
             seen.is_told = seen.is_told || interruption.waits().tell_if_long(seen.lasted + tick, awaited);
         } else if seen.lasted - tick < limit {
             log::warn!(target: PROCESSES, "{name} has exceeded the step limit");
-            set(&self.killed, Some(process));
+            set(&self.killed, Some((process, activity())));
             interruption.prepare_kill();
             process.end();
         }
