@@ -102,7 +102,7 @@ pub fn message_type_with(packet: &[u8], service_port: impl FnOnce(u16, u16) -> u
         IpProtocol::Other => "ip",
     };
     match packet.and_then(|packet| packet.ports()) {
-        Some((from, to)) => format!("{protocol}:{}", service_port(from, to)).into(),
+        Some((from, to)) => [protocol, ":", itoa::Buffer::new().format(service_port(from, to))].concat().into(),
         None => protocol.into(),
     }
 }

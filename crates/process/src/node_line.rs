@@ -35,7 +35,7 @@ pub(super) enum NodeLine {
 /// The senders that a node may name in its lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Speaker {
-    /// Only itself. The node is built in, so its messages are valid JSON.
+    /// Only itself. The node is built in, or a supervisor writes all its lines, so its messages are valid JSON.
     BuiltIn,
     /// Only itself.
     Itself,
@@ -166,9 +166,10 @@ fn parse_for_clock(kind: &str, body: &str) -> Result<NodeLine, String> {
         "shim" => Ok(NodeLine::Shim),
         "give_up" => parse_body(body).map(NodeLine::GiveUp),
         "escape" => Ok(NodeLine::Escape),
-        "set_timer" => parse_body(body).map(|SetTimer { id, after }| {
-            NodeLine::Effect(NodeOutput::SetTimer { id: Cow::Owned(id.into_owned()), after })
-        }),
+        "set_timer" => match SetTimer::decode(body) {
+            Ok(SetTimer { id, after }) => Ok(NodeLine::Effect(NodeOutput::SetTimer { id, after })),
+            Err(error) => Err(reason_in_body(body, &error)),
+        },
         "cancel_timer" => parse_body(body)
             .map(|CancelTimer { id }| NodeLine::Effect(NodeOutput::CancelTimer { id: Cow::Owned(id.into_owned()) })),
         _ => Err(format!("a message to `clock` must have type `set_timer`, `cancel_timer` or `done`, not `{kind}`")),

@@ -4,14 +4,15 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
-use serde::Deserialize;
-use serde_json::value::RawValue;
 use splitbrain_container::{SupervisorConfig, die_of};
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::base::{Draw, NodeDate, Time, beginning, limits};
+use splitbrain_core::base::{Draw, Span, Time, beginning, limits};
 use splitbrain_core::node_options::ConsoleKind;
+use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::disk::DISK;
-use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
+use splitbrain_core::wire::envelope::{
+    Address, CLOCK, CancelTimer, Done, GiveUp, LineToNode, MASTER, SetTimer, WAKE_TIMER, write_line,
+};
 use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_host::diagnostic_log;
@@ -26,20 +27,6 @@ use crate::syscall_log::state::SyscallLog;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
-
-/// A line from the master.
-#[derive(Deserialize)]
-struct Line<'a> {
-    src: &'a str,
-    dest: &'a str,
-    /// The node's clock in microseconds, and the number of the step; absent from queries.
-    now: Option<u64>,
-    step: Option<u64>,
-    #[serde(default)]
-    date: NodeDate,
-    #[serde(borrow)]
-    body: &'a RawValue,
-}
 
 /// Runs the program of a node, and answers the master's lines for it, until the program exits or
 /// stdin ends.
@@ -66,12 +53,14 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
-    while let Some(line) = supervisor.next_line()? {
-        let Line { src, dest, now, step, date, body } = serde_json::from_slice(&line)?;
+    let (mut input, mut line) = (io::stdin().lock(), Vec::new());
+    while supervisor.read_line(&mut input, &mut line)? {
+        let LineToNode { src, now, step, date, body } = parse_line(&line)?;
+        let src = &*src;
         let Some(step) = step else {
             let events = match src {
-                DISK => supervisor.on_disk_order(serde_json::from_str(body.get())?),
-                PORTS => supervisor.on_port_order(serde_json::from_str(body.get())?),
+                DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
+                PORTS => supervisor.on_port_order(serde_json::from_str(body)?),
                 _ => {
                     output.reject_query(body)?;
                     Vec::new()
@@ -84,7 +73,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if let Some(log) = &mut supervisor.syscall_log {
             log.step = step;
         }
-        let now = now.unwrap_or(0);
+        let now = now.map_or(0, |now| now.0);
         if let Some(stacks) = &mut supervisor.stacks {
             stacks.step_time = Time(now);
         }
@@ -98,7 +87,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if supervisor.network.is_some() {
             supervisor.on_control_message(src, body, &mut output)?;
         } else if src != CLOCK {
-            supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
+            supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{name}\",\"body\":{body}}}\n"));
         }
         let deadline = run_unless_refused(&mut supervisor, now)?;
         if let Some(why) = supervisor.host_refusal.get() {
@@ -155,10 +144,20 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         // The master kills a program that writes more than this in a step.
         supervisor.streams.max_output_bytes = limits::BYTES_IN_A_STEP;
         output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
-        output.send_to_clock(&format!(r#"{{"type":"done","step":{step}}}"#));
+        output.line_with(CLOCK, |out| Done { step, state: StateChange::default() }.encode(out));
         output.send()?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Parses a line from the master.
+fn parse_line(line: &[u8]) -> io::Result<LineToNode<'_>> {
+    let line = std::str::from_utf8(line.trim_ascii_end()).map_err(io::Error::other)?;
+    // A date follows the body, and would be taken for a part of it.
+    match LineToNode::read_common(line) {
+        Some(common) if !line.contains(r#""date":"#) => Ok(common),
+        _ => Ok(serde_json::from_str(line)?),
+    }
 }
 
 /// Runs the program until it is idle, and returns its next deadline. An error after a refusal by the host only follows
@@ -221,9 +220,12 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub fn line(&mut self, recipient: &str, body: &str) {
-        let line = format!("{{\"src\":\"{}\",\"dest\":\"{recipient}\",\"body\":{body}}}\n", self.node);
-        self.bytes.extend(line.into_bytes());
+    pub fn line<'a>(&'a mut self, recipient: impl Into<Address<'a>>, body: &str) {
+        self.line_with(recipient, |out| out.extend_from_slice(body.as_bytes()));
+    }
+
+    pub fn line_with<'a>(&'a mut self, recipient: impl Into<Address<'a>>, write_body: impl FnOnce(&mut Vec<u8>)) {
+        write_line(&mut self.bytes, self.node.as_str(), recipient, write_body);
     }
 
     pub fn events(&mut self, events: impl IntoIterator<Item = SupervisorEvent>) {
@@ -243,17 +245,17 @@ impl Output {
         self.timer = deadline;
         match deadline {
             Some(deadline) => {
-                let after = deadline.saturating_sub(now);
-                self.send_to_clock(&format!(r#"{{"type":"set_timer","id":"wake","after":{after}}}"#));
+                let after = Span(deadline.saturating_sub(now));
+                self.line_with(CLOCK, |out| SetTimer { id: WAKE_TIMER.into(), after }.encode(out));
             }
-            None => self.send_to_clock(r#"{"type":"cancel_timer","id":"wake"}"#),
+            None => self.line_with(CLOCK, |out| CancelTimer { id: WAKE_TIMER.into() }.encode(out)),
         }
     }
 
     /// Rejects a query from the master: an unmodified program supports none.
-    fn reject_query(&mut self, query: &RawValue) -> io::Result<()> {
+    fn reject_query(&mut self, query: &str) -> io::Result<()> {
         const NOT_SUPPORTED: u32 = 10;
-        let query: serde_json::Value = serde_json::from_str(query.get())?;
+        let query: serde_json::Value = serde_json::from_str(query)?;
         let msg_id = &query["msg_id"];
         self.line(MASTER, &format!(r#"{{"type":"error","in_reply_to":{msg_id},"code":{NOT_SUPPORTED}}}"#));
         Ok(())

@@ -10,7 +10,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
+use std::sync::LazyLock;
 
+use memchr::memmem::Finder;
 use serde::{Deserialize, Serialize};
 
 use crate::base::{Incarnation, NamedService, NodeName, Span, Time};
@@ -435,8 +437,16 @@ fn is_known_input(line: &[u8], received: Option<u64>) -> bool {
 /// Returns the outputs of a node with a network, except those for its clock. Each step has them, and the time of the next
 /// step shows the timer.
 fn without_timers(outputs: &[u8]) -> Vec<u8> {
-    let is_for_clock = |line: &&[u8]| memchr::memmem::find(line, br#""dest":"clock""#).is_some();
-    outputs.split_inclusive(|byte| *byte == b'\n').filter(|line| !is_for_clock(line)).flatten().copied().collect()
+    static FOR_CLOCK: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(r#""dest":"clock""#));
+    let (mut kept, mut start) = (Vec::new(), 0);
+    for end in memchr::memchr_iter(b'\n', outputs) {
+        let line = &outputs[start..=end];
+        if FOR_CLOCK.find(line).is_none() {
+            kept.extend_from_slice(line);
+        }
+        start = end + 1;
+    }
+    kept
 }
 
 /// How much of a step is in the saved trace and in the hash.

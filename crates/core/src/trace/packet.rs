@@ -10,6 +10,12 @@ use serde::de::IgnoredAny;
 
 use crate::base::NodeName;
 use crate::trace::LossReason;
+use crate::wire::json::split_near;
+
+// The text of a packet's body.
+const BEFORE_TYPE: &str = r#"{"type":""#;
+const BEFORE_PACKET: &str = r#"","packet":""#;
+const AFTER_PACKET: &str = r#""}"#;
 
 /// What happens to a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,14 +39,14 @@ struct PacketBody<'a> {
 
 /// Returns whether messages of this type may be packets: `tcp:80`, `udp:53`, `icmp`.
 fn is_packet_type(message_type: &str) -> bool {
-    let protocol = message_type.split_once(':').map_or(message_type, |(protocol, _port)| protocol);
+    let protocol = split_near(message_type, b':').map_or(message_type, |(protocol, _port)| protocol);
     matches!(protocol, "tcp" | "udp" | "icmp" | "ip")
 }
 
 /// Returns the body of a message that is this packet.
 #[must_use]
 pub fn packet_body(message_type: &str, packet: &[u8]) -> String {
-    format!(r#"{{"type":"{message_type}","packet":"{}"}}"#, const_hex::encode(packet))
+    [BEFORE_TYPE, message_type, BEFORE_PACKET, &const_hex::encode(packet), AFTER_PACKET].concat()
 }
 
 /// Decodes the packet in the body of a message. Returns `None` if the message is not a packet.
@@ -48,6 +54,12 @@ pub fn packet_body(message_type: &str, packet: &[u8]) -> String {
 pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
     if !is_packet_type(message_type) {
         return None;
+    }
+    // The text of `packet_body` needs no JSON parser.
+    let rest =
+        body.strip_prefix(BEFORE_TYPE).and_then(|rest| rest.strip_prefix(message_type)?.strip_prefix(BEFORE_PACKET));
+    if let Some(packet) = rest.and_then(|rest| const_hex::decode(rest.strip_suffix(AFTER_PACKET)?).ok()) {
+        return Some(packet);
     }
     let PacketBody { packet, msg_id: None, in_reply_to: None } = serde_json::from_str(body).ok()? else { return None };
     const_hex::decode(packet).ok()

@@ -21,6 +21,8 @@ pub const CLOCK: &str = "clock";
 pub const MASTER: &str = "master";
 /// The sender of `init` for programs that are written for Maelstrom, which has it from its first client.
 pub const FIRST_CLIENT: &str = "c0";
+/// The id of the only timer that a supervisor sets.
+pub const WAKE_TIMER: &str = "wake";
 
 /// A line that a node receives.
 #[derive(Debug, Deserialize)]
@@ -126,6 +128,18 @@ impl SetTimer<'_> {
     /// Appends the output as JSON.
     pub fn encode(&self, out: &mut Vec<u8>) {
         ObjectWriter::begin(out).word("type", "set_timer").value("id", &self.id).number("after", self.after.0).end();
+    }
+
+    /// Decodes the body of a `set_timer`. That of a supervisor, which most of its steps have, needs no JSON parser.
+    ///
+    /// # Errors
+    /// If the body does not have the fields of a `set_timer`.
+    pub fn decode(body: &str) -> serde_json::Result<SetTimer<'static>> {
+        let rest = body.strip_prefix(r#"{"type":"set_timer","id":"wake","after":"#);
+        if let Some(after) = rest.and_then(|rest| parse_whole(rest.strip_suffix('}')?)) {
+            return Ok(SetTimer { id: Cow::Borrowed(WAKE_TIMER), after: Span(after) });
+        }
+        serde_json::from_str(body).map(|SetTimer { id, after }| SetTimer { id: Cow::Owned(id.into_owned()), after })
     }
 }
 

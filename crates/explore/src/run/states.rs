@@ -11,6 +11,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::LazyLock;
 
 use memchr::memmem;
 use splitbrain_core::base::{NodeName, SystemError, Time};
@@ -197,7 +198,8 @@ impl ServerView {
 /// Returns the `type` of the message on a line that a node received.
 fn kind_of(line: &[u8]) -> Option<&[u8]> {
     const KEY: &[u8] = b"\"type\":\"";
-    let kind = &line[memmem::find(line, KEY)? + KEY.len()..];
+    static FINDER: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new(KEY));
+    let kind = &line[FINDER.find(line)? + KEY.len()..];
     kind.split(|&byte| byte == b'"').next()
 }
 

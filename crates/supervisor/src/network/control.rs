@@ -6,13 +6,13 @@ use std::io;
 use std::process::Stdio;
 
 use nix::sys::signal::{Signal::SIGKILL, kill};
-use serde_json::value::RawValue;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::trace::{packet_body, packet_in_body};
 use splitbrain_core::wire::control::Init;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
+use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, SupervisorOrder, output_files};
 use splitbrain_disk::HostInode;
 
@@ -25,19 +25,19 @@ use crate::tracing::Signal;
 
 impl Supervisor {
     /// Handles a message from `sender`.
-    pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
-        let kind = envelope::kind_of(body.get())?;
-        if let Some(packet) = packet_in_body(&kind, body.get()) {
+    pub fn on_control_message(&mut self, sender: &str, body: &str, output: &mut Output) -> io::Result<()> {
+        let kind = envelope::kind_of(body)?;
+        if let Some(packet) = packet_in_body(&kind, body) {
             return self.network_mut().queue_packet(sender, &kind, packet);
         }
         // The user chooses the type and fields of a request, so only the sender tells it from an order.
         let network = self.network();
         match sender.parse::<NodeName>() {
-            Ok(_) if sender == network.node => self.on_order(serde_json::from_str(body.get())?),
-            Ok(_) if network.adapters.commands.is_empty() => self.on_request(sender, body.get()),
-            Ok(_) => self.on_adapter_request(sender, body.get()),
+            Ok(_) if sender == network.node => self.on_order(serde_json::from_str(body)?),
+            Ok(_) if network.adapters.commands.is_empty() => self.on_request(sender, body),
+            Ok(_) => self.on_adapter_request(sender, body),
             Err(_) if kind == "init" => {
-                let Init { msg_id, .. } = serde_json::from_str(body.get())?;
+                let Init { msg_id, .. } = serde_json::from_str(body)?;
                 // The last field tells `master replay` that this node cannot be started from its record.
                 let answer = format!(r#"{{"type":"init_ok","in_reply_to":{msg_id},"lockstep":1,"network":"ip"}}"#);
                 output.line(MASTER, &answer);
@@ -196,7 +196,7 @@ impl Output {
     pub fn send_adapter_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), GiveUp> {
         let Some(network) = &mut supervisor.network else { return Ok(()) };
         for (client, body) in &network.adapters.take_replies()? {
-            self.line(client, body);
+            self.line(client.as_str(), body);
         }
         Ok(())
     }
@@ -206,13 +206,12 @@ impl Output {
         let Some(network) = &mut supervisor.network else { return };
         for packet in std::mem::take(&mut network.sent) {
             let body = packet_body(&kind_of(&packet), &packet.bytes);
-            for recipient in &network.recipients_of(&packet) {
-                self.line(&recipient.to_string(), &body);
+            for recipient in network.recipients_of(&packet) {
+                self.line(recipient, &body);
             }
         }
         for (client, response) in network.requests.responses.drain(..) {
-            let body = serde_json::to_string(&response).expect("a response can be written as JSON");
-            self.line(&client, &body);
+            self.line_with(client.as_str(), |out| write_json(out, &response));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Decides when stacks are saved, and of which threads.
 
-use std::io::{self, BufRead as _};
+use std::io::{self, BufRead as _, StdinLock};
 use std::sync::atomic::Ordering;
 
 use nix::libc;
@@ -24,17 +24,17 @@ use crate::tracing::Signal;
 const NEAR_BYTES: u64 = 1 << 16;
 
 impl Supervisor {
-    /// Waits for the master's next line, and answers its requests for stacks meanwhile.
-    pub fn next_line(&self) -> io::Result<Option<Vec<u8>>> {
-        let mut line = Vec::new();
-        while let Err(error) = io::stdin().lock().read_until(b'\n', &mut line) {
+    /// Waits for the master's next line, and answers its requests for stacks meanwhile. Returns false at the end.
+    pub fn read_line(&self, input: &mut StdinLock<'_>, line: &mut Vec<u8>) -> io::Result<bool> {
+        line.clear();
+        while let Err(error) = input.read_until(b'\n', line) {
             if error.kind() != io::ErrorKind::WouldBlock {
                 return Err(error);
             }
             ioctl_fionbio(io::stdin(), false)?;
             self.save_requested_stacks(None);
         }
-        Ok((!line.is_empty()).then_some(line))
+        Ok(!line.is_empty())
     }
 
     /// Answers the master's request, if there is one. All threads must be stopped; `running` is in its turn.

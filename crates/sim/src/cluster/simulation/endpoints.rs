@@ -19,7 +19,8 @@ use crate::cluster::simulation::state::SimulatedCluster;
 /// The state of the nodes that the master is itself.
 #[derive(Default)]
 pub(crate) struct Endpoints {
-    /// The messages that each caller has received, with their senders, until they are taken.
+    callers: BTreeSet<NodeName>,
+    /// The messages that callers have received, with their senders, until they are taken. No inbox is empty.
     inboxes: BTreeMap<NodeName, Vec<(NodeName, Json)>>,
     services: BTreeMap<NodeName, Service>,
     /// The services that the script does not allow.
@@ -31,7 +32,7 @@ pub(crate) struct Endpoints {
 impl Endpoints {
     /// Returns whether the master is this node itself.
     pub fn contains(&self, name: NodeName) -> bool {
-        name.service().is_some() || self.inboxes.contains_key(&name)
+        name.service().is_some() || !name.is_server() && self.callers.contains(&name)
     }
 }
 
@@ -44,14 +45,14 @@ impl SimulatedCluster {
         let is_taken = |client| self.is_caller(client) || self.nodes.contains_key(client) || reserved.contains(&client);
         let is_free = |client: &NodeName| !is_taken(*client);
         let client = (1..).map(NodeName::client).find(is_free).expect("there are more numbers than clients");
-        self.endpoints.inboxes.insert(client, Vec::new());
+        self.endpoints.callers.insert(client);
         client
     }
 
     /// Returns whether this client is a caller.
     #[must_use]
     pub fn is_caller(&self, client: NodeName) -> bool {
-        self.endpoints.inboxes.contains_key(&client)
+        self.endpoints.callers.contains(&client)
     }
 
     /// Sends a body, which must have a `type`, from a caller to a server. `workload` is the workload of the request, if
@@ -78,7 +79,12 @@ impl SimulatedCluster {
 
     /// Returns the bodies that a caller has received since the last call, each with its sender.
     pub fn take_answers(&mut self, client: NodeName) -> Vec<(NodeName, Json)> {
-        self.endpoints.inboxes.get_mut(&client).map(std::mem::take).unwrap_or_default()
+        self.endpoints.inboxes.remove(&client).unwrap_or_default()
+    }
+
+    /// Returns whether any caller has received a body that was not taken.
+    pub(crate) fn has_answers(&self) -> bool {
+        !self.endpoints.inboxes.is_empty()
     }
 
     /// Returns the services that have received a message.
@@ -97,9 +103,9 @@ impl SimulatedCluster {
             let reason = format!("cannot parse the body: {}", LineProblem::in_json_terms(&error.to_string()));
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
         })?;
-        if let Some(inbox) = self.endpoints.inboxes.get_mut(&to) {
+        if self.is_caller(to) {
             self.conduct.note_answer(from, to, &body);
-            inbox.push((from, body));
+            self.endpoints.inboxes.entry(to).or_default().push((from, body));
             return Ok(());
         }
         let seed = self.seed;

@@ -289,7 +289,9 @@ impl WorkloadRun {
     pub fn act(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let mut has_acted = false;
         for client in 0..self.clients.len() {
-            has_acted |= self.take_answers(cluster, client);
+            if self.clients[client].pending.is_some() || cluster.has_answers() {
+                has_acted |= self.take_answers(cluster, client);
+            }
         }
         Ok(self.begin_requests(cluster)? || has_acted)
     }
