@@ -113,7 +113,8 @@ impl RunSkeleton {
                     // Below another mount may be whole file systems, such as those of containers.
                     unread.push(path.clone());
                 }
-                found.push((path, metadata, fs::read_link(entry.path()).ok()));
+                let target = if metadata.is_symlink() { fs::read_link(entry.path()).ok() } else { None };
+                found.push((path, metadata, target));
             }
         }
         Self(found)

@@ -85,7 +85,7 @@ impl NodeDirectories {
         let (mut user_files, mut saved) = (self.user_files.borrow_mut(), self.saved.borrow_mut());
         user_files.add_removed(&self.nodes);
         let (mut moved, mut access) = (Vec::new(), Vec::new());
-        for (root, name) in directories.into_iter().filter(|(root, _)| !root.is_symlink()) {
+        for (root, name) in directories.into_iter().filter(|(root, _)| !root.is_symlink() && may_have_files(root)) {
             access.push(OwnerAccess::to_directories(&root));
             for (source, metadata) in files_below(&root, usize::MAX) {
                 if saved.contains(&identity_of(&source, &metadata))
@@ -122,6 +122,24 @@ impl Drop for NodeDirectories {
         // It depends on the host, so it must not stay in the record.
         let _ = fs::remove_dir_all(removed_data_directory(&self.nodes, self.node));
     }
+}
+
+/// Returns `false` if there is certainly no regular file below `root`. Most private directories have none, and this
+/// needs no status of any entry.
+fn may_have_files(root: &Path) -> bool {
+    let mut unread = vec![root.to_owned()];
+    while let Some(directory) = unread.pop() {
+        let Ok(entries) = fs::read_dir(directory) else { return true };
+        for entry in entries {
+            let Ok(entry) = entry else { return true };
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => unread.push(entry.path()),
+                Ok(kind) if !kind.is_file() => {}
+                _ => return true,
+            }
+        }
+    }
+    false
 }
 
 /// A user file in a directory of a node.

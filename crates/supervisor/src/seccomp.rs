@@ -40,7 +40,10 @@ fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
     }
     let (lower, upper) = ranges.split_at(ranges.len() / 2);
     let lower = search(lower);
-    // A conditional jump reaches only 255 instructions.
+    // The kernel compiles the filter at each start, so it should be short. A conditional jump reaches 255 instructions.
+    if let Ok(length) = u8::try_from(lower.len()) {
+        return [&[jump(libc::BPF_JGE, upper[0].0, [length, 0])][..], &lower, &search(upper)].concat();
+    }
     let to_upper = instruction(libc::BPF_JMP | libc::BPF_JA, lower.len() as u32);
     [&[jump(libc::BPF_JGE, upper[0].0, [0, 1]), to_upper][..], &lower, &search(upper)].concat()
 }
@@ -75,7 +78,8 @@ fn trace_if_all(tests: &[Test]) -> BpfProgram {
         let skip = u8::try_from(rest.len()).expect("a rule has few tests");
         let mask = instruction(libc::BPF_ALU | libc::BPF_AND, test.mask);
         let compare = jump(libc::BPF_JEQ, test.value, if test.is_equal { [0, skip] } else { [skip, 0] });
-        [&[load(ARGUMENTS + 4 * test.word), mask, compare][..], &rest].concat()
+        let mask = (test.mask != u32::MAX).then_some(mask);
+        [&[load(ARGUMENTS + 4 * test.word)], mask.as_slice(), &[compare], &rest].concat()
     })
 }
 
