@@ -42,6 +42,8 @@ pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
 /// The signal that asks a supervisor for the stacks of its threads. A guard passes it on, and a process without a handler
 /// ignores it.
 pub const SAVE_STACKS: Signal = Signal::SIGURG;
+pub(super) const HANDLED_SIGNALS: [i32; 7] =
+    [SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, SAVE_STACKS as i32, END as i32];
 
 /// The configuration of a guard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -121,8 +123,7 @@ pub(super) fn run_guarded(
 ) -> io::Result<ExitStatus> {
     let spared = platform().track_descendants()?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
-    let mut signals =
-        Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, SAVE_STACKS as i32, END as i32])?;
+    let mut signals = Signals::new(HANDLED_SIGNALS)?;
     // The mask is inherited from whoever has started the master, and would hide these signals.
     SigSet::empty().thread_set_mask()?;
     follow(master, END)?;

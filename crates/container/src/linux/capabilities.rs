@@ -7,8 +7,10 @@ use std::io;
 
 use nix::sys::prctl::set_no_new_privs;
 use rustix::io::Errno;
+use rustix::process::geteuid;
 use rustix::thread::{
-    CapabilitySet, CapabilitySets, capabilities, remove_capability_from_bounding_set, set_capabilities,
+    CapabilitySet, CapabilitySets, capabilities, capability_is_in_bounding_set, remove_capability_from_bounding_set,
+    set_capabilities,
 };
 
 /// What a server needs to own its files, switch to another user, signal its workers, bind a low port and lock memory.
@@ -39,6 +41,16 @@ pub fn keep_capabilities(allowed: CapabilitySet) -> io::Result<()> {
     let inheritable = CapabilitySet::empty();
     let (effective, permitted) = (own.effective & allowed, own.permitted & allowed);
     Ok(set_capabilities(None, CapabilitySets { effective, permitted, inheritable })?)
+}
+
+/// Drops the capabilities of a new user namespace, as `exec` would: root keeps its bounding set, and others keep none.
+pub(super) fn drop_namespace_capabilities() -> io::Result<()> {
+    let own = capabilities(None)?;
+    let mut kept = CapabilitySet::empty();
+    if geteuid().is_root() {
+        kept.extend(own.permitted.iter().filter(|it| capability_is_in_bounding_set(*it) == Ok(true)));
+    }
+    Ok(set_capabilities(None, CapabilitySets { effective: kept, permitted: kept, ..own })?)
 }
 
 /// Removes all capabilities except `allowed` from the bounding set, if this process may change that set.

@@ -6,23 +6,35 @@ use std::io;
 use std::process::{ExitCode, exit};
 
 use nix::sys::personality::{self, Persona};
-use nix::sys::prctl::set_thp_disable;
+use nix::sys::prctl::{set_name, set_thp_disable};
 use nix::unistd::{Pid, dup2_stdin, setpgid};
-use splitbrain_sys::{ForkResult, fork};
+use splitbrain_sys::{ForkResult, fork, reset_signal_action};
 
-use crate::command::exec_program;
-use crate::guard::{GuardConfig, Guarded, close_stdin_and_stdout, end_like, not_started, open_null, run_guarded};
-use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+use crate::command::{SUPERVISOR_COMMAND, exec_program};
+use crate::guard::{
+    GuardConfig, Guarded, HANDLED_SIGNALS, SAVE_STACKS, close_stdin_and_stdout, end_like, not_started, open_null,
+    run_guarded,
+};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, drop_namespace_capabilities, keep_capabilities};
 use crate::linux::ipc_keys::remove_listed_objects;
 use crate::linux::namespaces::{enter_private_folders, start_with_device};
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::follow_parent;
 
-/// Runs as a [guard](crate::guard()) that also isolates its program.
+/// The `main` function of `master node`, which takes the words after `node`.
+type NodeMain = fn(&[String]) -> ExitCode;
+
+/// Runs as a [guard](crate::guard()) that also isolates its program. If that is a supervisor, the child calls
+/// `node_main`, which is faster than executing this program again.
 ///
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
-pub fn isolating_guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
+pub fn isolating_guard(
+    master: i32,
+    config: &GuardConfig,
+    words: &[String],
+    node_main: NodeMain,
+) -> io::Result<ExitCode> {
     if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
         && !enter_private_folders(namespaces)?
     {
@@ -33,7 +45,7 @@ pub fn isolating_guard(master: i32, config: &GuardConfig, words: &[String]) -> i
     let ipc_keys = config.ipc_keys.as_ref().map(File::open).transpose()?;
     let status = run_guarded(master, config, || match &config.namespaces {
         Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => start_with_device(namespaces, device, words),
-        _ => start(config.guarded, words),
+        _ => start(config, words, node_main),
     });
     if let Some(list) = ipc_keys {
         remove_listed_objects(list);
@@ -42,11 +54,11 @@ pub fn isolating_guard(master: i32, config: &GuardConfig, words: &[String]) -> i
 }
 
 /// Starts the program in a process group of its own, with the guard's standard input and output.
-fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
+fn start(config: &GuardConfig, words: &[String], node_main: NodeMain) -> io::Result<Pid> {
     let null = open_null()?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
     let ForkResult::Parent { child: process } = fork()? else {
-        let Err(error) = become_program(guard, guarded, words, &null);
+        let Err(error) = become_program(guard, config, words, &null, node_main);
         eprintln!("{error}");
         exit(1)
     };
@@ -58,20 +70,45 @@ fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
 }
 
 /// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
-fn become_program(guard: i32, guarded: Guarded, words: &[String], null: &File) -> io::Result<Infallible> {
+fn become_program(
+    guard: i32,
+    config: &GuardConfig,
+    words: &[String],
+    null: &File,
+    node_main: NodeMain,
+) -> io::Result<Infallible> {
     follow_parent(guard)?;
     setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
-    match guarded {
+    match config.guarded {
         Guarded::Program => keep_capabilities(SERVER_CAPABILITIES)?,
         Guarded::Helper => {}
         Guarded::Build => dup2_stdin(null)?,
     }
     // If the kernel refuses this, the master warns.
     let _ = disable_address_randomization();
+    if config.guarded == Guarded::Helper && words.iter().take(SUPERVISOR_COMMAND.len()).eq(SUPERVISOR_COMMAND) {
+        drop_guard_state(config)?;
+        let code = node_main(&words[2..]);
+        // An `ExitCode` does not reveal its number.
+        exit((0..=u8::MAX).find(|number| ExitCode::from(*number) == code).map_or(1, i32::from));
+    }
     // The allocator of the master refuses huge pages for its process, and programs inherit that.
     let _ = set_thp_disable(false);
     let error = exec_program(words, |command| command);
     Err(not_started(&words[0], &error))
+}
+
+/// Makes a child of the guard what it would be after executing `/proc/self/exe`.
+fn drop_guard_state(config: &GuardConfig) -> io::Result<()> {
+    // `signal_hook` installs a handler only once, and the supervisor needs this one. Waking the guard does no harm.
+    for signal in HANDLED_SIGNALS.into_iter().filter(|signal| *signal != SAVE_STACKS as i32) {
+        reset_signal_action(signal);
+    }
+    if config.namespaces.is_some() {
+        drop_namespace_capabilities()?;
+    }
+    // Only the guard has the name of the node.
+    Ok(set_name(c"exe")?)
 }
 
 /// Makes programs behave alike in every run even if they order sets by the addresses of their elements.

@@ -17,6 +17,6 @@ pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
 pub use fork::fork;
 pub use input_signal::unblock_stdin_on;
 pub use nix::unistd::ForkResult;
-pub use reset::{close_other_fds_on_exec, reset_signal_actions};
+pub use reset::{close_other_fds_on_exec, reset_signal_action, reset_signal_actions};
 #[cfg(target_arch = "x86_64")]
 pub use tsc::TscTrap;

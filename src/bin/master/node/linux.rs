@@ -9,13 +9,17 @@ use splitbrain_host::features::HostFeature;
 #[cfg(target_arch = "x86_64")]
 use splitbrain_supervisor as supervisor;
 
+use crate::node::be_a_node;
 use crate::node::words::{Words, misuse, read, unknown};
 
 /// Runs as the helper with this role, until that ends.
 pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
     let follow = || container::follow_parent(parent);
     match role {
-        "guard" => return container::isolating_guard(parent, &receive_config()?, &words.command()?),
+        "guard" => {
+            let node_main = |words: &[String]| be_a_node(words.iter().map(Into::into));
+            return container::isolating_guard(parent, &receive_config()?, &words.command()?, node_main);
+        }
         "sandbox" => return container::run_in_sandbox(&json(&mut words)?, &words.command()?),
         "grade" => {
             diagnostic_log::inherit(None)?;
