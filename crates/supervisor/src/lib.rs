@@ -18,7 +18,7 @@
 //! | file | job |
 //! |---|---|
 //! | `lockstep.rs` | speaks the node protocol on behalf of the program |
-//! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
+//! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs`, `id_map.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
@@ -34,8 +34,8 @@
 //! | `syscall_log/` | the log of `master show --syscalls` |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
-//! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
-//! | `memory.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `debug_registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
+//! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
+//! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `debug_registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
@@ -66,6 +66,7 @@ mod ids;
 mod injection;
 mod instructions;
 mod kernel_signals;
+mod launcher;
 mod lifecycle;
 mod line_buffering;
 mod lockstep;
@@ -107,7 +108,7 @@ mod vdso;
 mod wait;
 mod watchdog;
 
+pub use launcher::exec_traced;
 pub use lockstep::supervise;
 pub use probes::{probe_breakpoints, probe_cpuid_faulting, probe_ptrace};
-pub use spawn::exec_traced;
 pub use syscalls::{Profile as SyscallProfile, syscall_names};

@@ -200,10 +200,10 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
             supervisor.terminal = Some(EmulatedTerminal::new(supervisor.streams.stdin_inode)?);
         }
         if !argv.is_empty() {
-            supervisor.start_program(argv, [input.into(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
+            supervisor.start_program(argv, [input, io::stderr().as_fd().try_clone_to_owned()?])?;
         }
     } else {
-        supervisor.start_program(argv, [input.into(), output.into()])?;
+        supervisor.start_program(argv, [input, output])?;
     }
     if let Some(link) = config.debug_link {
         supervisor.connect_debugger(link, incarnation)?;

@@ -41,6 +41,6 @@ fn start_tracee() -> io::Result<Tid> {
     let name = NodeName { kind: NodeKind::Server, number: 0 };
     let (mut supervisor, [input, output]) = Supervisor::new(name, 0, Draw::of(0), LIMIT_MS)
         .map_err(|error| io::Error::other(format!("could not set up a supervisor: {error}")))?;
-    supervisor.start_program(&["true".to_owned()], [input.into(), output.into()])?;
+    supervisor.start_program(&["true".to_owned()], [input, output])?;
     Ok(Tid::leader_of(supervisor.program.pid.expect("the program has been started")))
 }

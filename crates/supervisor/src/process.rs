@@ -117,7 +117,7 @@ impl Process {
         self.breakpoints = parent.breakpoints.forked();
     }
 
-    /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.
+    /// Returns whether it runs the user's program, and no longer the one in `launcher.rs`.
     pub fn has_execed(&self) -> bool {
         self.scratch != NULL
     }

@@ -1,43 +1,30 @@
-//! Starts a process under ptrace.
-//!
-//! The supervisor spawns its own executable as a launcher (`master node traced PROFILE -- COMMAND`). The
-//! launcher asks to be traced, restricts itself, and executes the command.
+//! Creates the supervisor, and starts processes under ptrace by way of `launcher.rs`.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
-use std::os::fd::OwnedFd;
-use std::os::unix::process::CommandExt as _;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::sync::Arc;
 use std::{fs, io};
 
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
-use nix::sys::signal::{SigSet, Signal, raise};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use rustix::thread::CapabilitySet;
-use splitbrain_container::{
-    EmulatedMounts, RawPath, SERVER_CAPABILITIES, TURN_SECONDS, exec_program, keep_capabilities, node_command,
-    not_started, program_variable, restrict_socket_families_of_tracee, unescape_variables,
-};
+use splitbrain_container::{EmulatedMounts, RawPath, program_variable};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
-use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_disk::HostInode;
-use splitbrain_host::diagnostic_log;
 use splitbrain_sys::TscTrap;
 
 use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::instructions::trap_rdtsc;
+use crate::launcher::TracedCommand;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
-use crate::machine::limits::Limits;
 use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::Substitutes;
 use crate::poller::Poller;
@@ -45,7 +32,6 @@ use crate::process::{Process, is_go};
 use crate::random::Random;
 use crate::run_queue::RunQueue;
 use crate::sanitizers::NodeSanitizers;
-use crate::seccomp::install_filter;
 use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
@@ -53,12 +39,6 @@ use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::timers::Timers;
-use crate::watchdog::Watchdog;
-
-/// A cache that the first run wrote would change the addresses, and so the order of sets, in the second.
-const NO_BYTECODE_CACHE: (&str, &str) = ("PYTHONDONTWRITEBYTECODE", "1");
-/// With the one CPU that a node has, a stall would hold all goroutines.
-const GO_THREADS: (&str, &str) = ("GOMAXPROCS", "4");
 
 impl Supervisor {
     /// Returns the supervisor of a node, and the stdin and stdout for its program, which has not
@@ -72,6 +52,7 @@ impl Supervisor {
         let mut cpus = CpuSet::new();
         cpus.set(sched_getcpu()?)?;
         sched_setaffinity(Pid::from_raw(0), &cpus)?;
+        splitbrain_sys::ptrace::skip_signals_for_stops();
         // The supervisor holds a duplicate of each file for which a thread may wait.
         splitbrain_host::open_files::raise_limit();
         let (streams, program_ends) = Streams::new()?;
@@ -108,8 +89,9 @@ impl Supervisor {
             spin: NodeSpin::default(),
             stacks: None,
             stalls: None,
-            watchdog: Watchdog::start(step_limit_ms),
-            // The watchdog's thread, which reads the clock often, must not inherit this.
+            watchdog: Arc::default(),
+            step_limit_ms,
+            has_launched: false,
             tsc_trap: TscTrap::set()?,
             end: None,
             host_refusal: Cell::new(None),
@@ -138,9 +120,10 @@ impl Supervisor {
     ///
     /// # Errors
     /// The kernel refuses, for example to allow ptrace.
-    pub fn start_program(&mut self, argv: &[String], [stdin, stdout]: [Stdio; 2]) -> io::Result<()> {
+    pub fn start_program(&mut self, argv: &[String], [stdin, stdout]: [OwnedFd; 2]) -> io::Result<()> {
         let directory = self.network.as_ref().and_then(|network| network.config.working_directory.clone());
-        let pid = self.spawn(argv, [stdin, stdout, Stdio::inherit()], self.program.virtual_pid, directory)?;
+        let stderr = io::stderr().as_fd().try_clone_to_owned()?;
+        let pid = self.spawn(argv, [stdin, stdout, stderr], self.program.virtual_pid, directory)?;
         (self.program.pid, self.program.pgid) = (Some(pid), Some(pid));
         Ok(())
     }
@@ -149,7 +132,7 @@ impl Supervisor {
     pub fn spawn(
         &mut self,
         argv: &[String],
-        [stdin, stdout, stderr]: [Stdio; 3],
+        streams: [OwnedFd; 3],
         virtual_pid: VirtualPid,
         directory: Option<RawPath>,
     ) -> io::Result<Pid> {
@@ -170,19 +153,9 @@ impl Supervisor {
                 None => DiskStops::None,
             },
         };
-        let mut command = node_command("/proc/self/exe", 0);
-        command.arg("traced").arg(serde_json::to_string(&profile)?).arg("--").args(argv);
-        if profile.has_stalls && program_variable(GO_THREADS.0).is_none() {
-            command.envs([GO_THREADS]);
-        }
-        if let Some(directory) = &directory {
-            command.current_dir(self.path_on_host(directory, LastLink::Follow));
-        }
-        // A program may signal its whole process group, so it gets one of its own.
-        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
-        command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED);
+        let on_host = directory.as_ref().map(|directory| self.path_on_host(directory, LastLink::Follow));
         log::info!(target: SCHEDULER, "process {virtual_pid} starts: {argv:?}");
-        let pid = Pid::from_raw(self.tsc_trap.suspended(|| command.spawn())?.id().cast_signed());
+        let pid = self.launch(TracedCommand { profile, argv, streams, directory: on_host })?;
         if let WaitStatus::Exited(..) = waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))? {
             return Err(io::Error::other("the kernel refused ptrace"));
         }
@@ -203,6 +176,17 @@ impl Supervisor {
         Ok(pid)
     }
 
+    fn launch(&mut self, command: TracedCommand<'_>) -> io::Result<Pid> {
+        if self.has_launched {
+            return self.tsc_trap.suspended(|| command.spawn());
+        }
+        let pid = self.tsc_trap.suspended(|| command.fork())?;
+        self.has_launched = true;
+        // The watchdog's thread reads the clock often and has to preempt tracees, so it inherits neither setting.
+        self.tsc_trap.suspended(|| self.watchdog.start(self.step_limit_ms));
+        Ok(pid)
+    }
+
     /// Searches `PATH`, as `execvp` does in `directory`.
     fn find_executable(&self, name: &str, directory: Option<&Path>) -> Option<PathBuf> {
         let search_path = if name.contains('/') { ".".into() } else { program_variable("PATH")? };
@@ -210,37 +194,4 @@ impl Supervisor {
             std::env::split_paths(&search_path).map(|it| directory.unwrap_or(".".as_ref()).join(it).join(name));
         candidates.map(|path| self.path_on_host(&path, LastLink::Follow)).find(|file| file.is_file())
     }
-}
-
-/// The launcher: lets the parent trace this process, and executes `argv`. Returns only on failure.
-///
-/// # Errors
-/// The kernel refuses, or the program cannot be started.
-pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
-    become_tracee(profile)?;
-    let error = exec_program(argv, |command| {
-        unescape_variables(command);
-        // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
-        command.env_remove("PYTHONHASHSEED");
-        let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
-        command.envs(defaults.filter(|(variable, _)| program_variable(variable).is_none()))
-    });
-    Err(not_started(&argv[0], &error))
-}
-
-fn become_tracee(profile: Profile) -> io::Result<()> {
-    ptrace::traceme()?;
-    // The supervisor sets its ptrace options during this stop.
-    raise(Signal::SIGSTOP)?;
-    // Nothing of the shell that has started the master may reach the program.
-    splitbrain_sys::close_other_fds_on_exec()?;
-    splitbrain_sys::reset_signal_actions();
-    SigSet::empty().thread_set_mask()?;
-    Limits::default().apply_to_this_process()?;
-    keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
-    if profile.has_network {
-        restrict_socket_families_of_tracee()?;
-    }
-    trap_rdtsc()?;
-    install_filter(profile)
 }

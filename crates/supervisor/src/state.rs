@@ -90,6 +90,9 @@ pub struct Supervisor {
     /// `None` unless the script has the option `threads`.
     pub stalls: Option<Stalls>,
     pub watchdog: Arc<Watchdog>,
+    pub step_limit_ms: u64,
+    /// Whether a process has been started, and after it the watchdog's thread.
+    pub has_launched: bool,
     pub tsc_trap: TscTrap,
     /// Why the node cannot continue. The supervisor exits after this step.
     pub end: Option<ExitReason>,

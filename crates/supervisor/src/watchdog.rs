@@ -71,11 +71,9 @@ struct LongRun {
 
 impl Watchdog {
     /// Starts the thread. A tracee may run for `limit_ms` of real time without a ptrace stop.
-    pub fn start(limit_ms: u64) -> Arc<Self> {
-        let watchdog = Arc::new(Self::default());
-        let shared = Arc::clone(&watchdog);
+    pub fn start(self: &Arc<Self>, limit_ms: u64) {
+        let shared = Arc::clone(self);
         thread::spawn(move || shared.monitor(Duration::from_millis(limit_ms)));
-        watchdog
     }
 
     pub fn on_resume(&self, pid: Pid, tid: Tid) {

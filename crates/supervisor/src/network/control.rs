@@ -3,7 +3,7 @@
 
 use std::fs::File;
 use std::io;
-use std::process::Stdio;
+use std::os::fd::OwnedFd;
 
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use serde_json::value::RawValue;
@@ -51,7 +51,7 @@ impl Supervisor {
     fn on_order(&mut self, order: SupervisorOrder) -> io::Result<()> {
         match order {
             SupervisorOrder::Execute { number, words, errors_apart } => {
-                self.execute(number, errors_apart, &words, Stdio::null())?;
+                self.execute(number, errors_apart, &words, File::open("/dev/null")?.into())?;
             }
             SupervisorOrder::KillCommand { number } => {
                 self.save_timed_out_stacks(number);
@@ -72,7 +72,7 @@ impl Supervisor {
         }
         let network = self.network_mut();
         match network.begin_request(client, &request) {
-            Some((number, words)) => self.execute(number, true, &words, Stdio::null()),
+            Some((number, words)) => self.execute(number, true, &words, File::open("/dev/null")?.into()),
             None => Ok(()),
         }
     }
@@ -101,7 +101,7 @@ impl Supervisor {
     }
 
     /// Starts a command alongside the program.
-    fn execute(&mut self, number: u64, errors_apart: bool, words: &[String], stdin: Stdio) -> io::Result<()> {
+    fn execute(&mut self, number: u64, errors_apart: bool, words: &[String], stdin: OwnedFd) -> io::Result<()> {
         let directory = self.network().config.output_directory.clone();
         let [output, errors] = output_files(number).map(|name| directory.join(name));
         let output = File::create(output)?;

@@ -8,6 +8,7 @@ use std::{io, ptr};
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::signal::{self, SaFlags, SigAction, SigHandler};
 use nix::unistd::Pid;
 
 /// The size of the kernel's `siginfo_t` in bytes, on every architecture.
@@ -124,6 +125,13 @@ pub fn vector_registers(tid: Pid) -> io::Result<Vec<u8>> {
 pub fn stop_thread(pid: Pid, tid: Pid) -> io::Result<()> {
     // SAFETY: The syscall takes only numbers.
     check(unsafe { libc::syscall(libc::SYS_tgkill, pid.as_raw(), tid.as_raw(), libc::SIGSTOP) })
+}
+
+/// Gives `SIGCHLD` its default action, and spares the kernel the work of generating it at each stop of a tracee.
+pub fn skip_signals_for_stops() {
+    let action = SigAction::new(SigHandler::SigDfl, SaFlags::SA_NOCLDSTOP, signal::SigSet::empty());
+    // SAFETY: No code runs for `SIG_DFL`, and the previous handler is not used. The call cannot fail for this signal.
+    let _ = unsafe { signal::sigaction(signal::SIGCHLD, &action) };
 }
 
 /// The two queues in which a signal can be pending for a thread.
