@@ -48,6 +48,8 @@ pub struct Descriptor {
     pub name_on_disk: RefCell<Option<(u64, Option<Rc<str>>)>>,
     /// Whether its next sync must report that writeback has failed.
     pub has_sync_error: Cell<bool>,
+    /// Whether it has `O_PATH`, once a sync has asked. That flag never changes.
+    pub is_path_only: OnceCell<bool>,
 }
 
 /// The entries of a directory at the time when a program began to read it.

@@ -79,6 +79,26 @@ fn append(queue: &mut BTreeMap<u64, EntryKey>, key: EntryKey) -> u64 {
     place
 }
 
+/// Queues an entry if it wants one of these events, and then the entries for its instance. Adds the instances to `woken`.
+fn enqueue(
+    instances: &mut BTreeMap<EpollId, Instance>,
+    watchers: &BTreeMap<EpollMember, BTreeSet<(EpollId, Fd)>>,
+    id: EpollId,
+    key: EntryKey,
+    events: EventFlags,
+    woken: &mut Vec<EpollId>,
+) {
+    let Some(Instance { entries, queue, .. }) = instances.get_mut(&id) else { return };
+    let Some((_, place)) = entries.get_mut(&key).filter(|(it, _)| it.events.intersects(events)) else { return };
+    place.get_or_insert_with(|| append(queue, key));
+    woken.push(id);
+    // The kernel has refused any loop of instances.
+    let member = EpollMember::Instance(id);
+    for &(outer, fd) in watchers.get(&member).into_iter().flatten() {
+        enqueue(instances, watchers, outer, (member, fd), EventFlags::IN, woken);
+    }
+}
+
 impl Epolls {
     pub fn new() -> io::Result<Self> {
         let marker = eventfd(0, EventfdFlags::CLOEXEC)?;
@@ -156,25 +176,18 @@ impl Epolls {
 
     /// Queues the entries that want one of these events. Returns the instances that may have become ready.
     pub fn wake(&mut self, member: EpollMember, events: PollFlags) -> Vec<EpollId> {
-        let watchers: Vec<_> = self.watchers.get(&member).into_iter().flatten().copied().collect();
-        let wanted = EventFlags::from_bits_truncate(events.bits().into());
-        watchers.into_iter().flat_map(|(id, fd)| self.enqueue(id, (member, fd), wanted)).collect()
+        let (mut woken, events) = (Vec::new(), EventFlags::from_bits_truncate(events.bits().into()));
+        for &(id, fd) in self.watchers.get(&member).into_iter().flatten() {
+            enqueue(&mut self.instances, &self.watchers, id, (member, fd), events, &mut woken);
+        }
+        woken
     }
 
     /// Like [`Epolls::wake`], for an entry that has been added or changed, if it is ready.
     pub fn wake_if_ready(&mut self, id: EpollId, key: EntryKey, stack: &Stack) -> Vec<EpollId> {
-        let events = self.events_of(key.0, stack);
-        self.enqueue(id, key, events)
-    }
-
-    fn enqueue(&mut self, id: EpollId, key: EntryKey, events: EventFlags) -> Vec<EpollId> {
-        let Some(Instance { entries, queue, .. }) = self.instances.get_mut(&id) else { return Vec::new() };
-        let Some((_, place)) = entries.get_mut(&key).filter(|(it, _)| it.events.intersects(events)) else {
-            return Vec::new();
-        };
-        place.get_or_insert_with(|| append(queue, key));
-        // The kernel has refused any loop of instances.
-        [vec![id], self.wake(EpollMember::Instance(id), PollFlags::IN)].concat()
+        let (mut woken, events) = (Vec::new(), self.events_of(key.0, stack));
+        enqueue(&mut self.instances, &self.watchers, id, key, events, &mut woken);
+        woken
     }
 
     fn events_of(&self, member: EpollMember, stack: &Stack) -> EventFlags {

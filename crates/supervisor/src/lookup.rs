@@ -53,6 +53,7 @@ impl Supervisor {
             listing: RefCell::new(None),
             name_on_disk: RefCell::new(None),
             has_sync_error: Cell::new(false),
+            is_path_only: OnceCell::new(),
         })
     }
 

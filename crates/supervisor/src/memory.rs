@@ -15,6 +15,7 @@ use rustix::io::Errno;
 
 use crate::abi::{Address, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, UIO_MAXIOV};
 use crate::ids::{Pid, Tid};
+use crate::read_cache;
 
 /// The memory of a stopped thread, as its syscalls can access it.
 #[derive(Clone, Copy)]
@@ -25,7 +26,16 @@ pub struct UserMemory<'a> {
 
 impl UserMemory<'_> {
     pub fn read<T: Plain>(self, address: Address) -> Result<T, Errno> {
-        Ok(T::decode(&self.read_bytes(address, size_of::<T>())?))
+        self.decode(address, size_of::<T>(), T::decode)
+    }
+
+    /// Reads an argument that is likely to be small, and next to others.
+    fn decode<T>(self, address: Address, length: usize, decode: impl Fn(&[u8]) -> T) -> Result<T, Errno> {
+        let fetch = |start, bytes: &mut [u8]| self.read_into(start, bytes) == bytes.len();
+        match read_cache::read(self.tid, address, length, fetch, &decode) {
+            Some(value) => Ok(value),
+            None => Ok(decode(&self.read_bytes(address, length)?)),
+        }
     }
 
     /// Reads an argument that may be null.
@@ -35,7 +45,7 @@ impl UserMemory<'_> {
 
     /// The caller has to bound `count`.
     pub fn read_array<T: Plain>(self, address: Address, count: usize) -> Result<Vec<T>, Errno> {
-        Ok(self.read_bytes(address, count * size_of::<T>())?.chunks(size_of::<T>()).map(T::decode).collect())
+        self.decode(address, count * size_of::<T>(), |bytes| bytes.chunks(size_of::<T>()).map(T::decode).collect())
     }
 
     /// Reads and checks an array of `iovec`s, as the kernel's `import_iovec` does.
@@ -90,7 +100,12 @@ impl UserMemory<'_> {
 
     /// Reads a C string, without its NUL. One of `max_length` bytes or more is cut off there.
     pub fn read_string(self, address: Address, max_length: usize) -> Result<Vec<u8>, Errno> {
-        let mut bytes = self.read_prefix(address, max_length);
+        /// Most strings are shorter, and each further page costs as much as the first.
+        const SHORT_BYTES: usize = 256;
+        let mut bytes = self.read_prefix(address, max_length.min(SHORT_BYTES));
+        if bytes.len() == SHORT_BYTES && !bytes.contains(&0) {
+            bytes = self.read_prefix(address, max_length);
+        }
         match CStr::from_bytes_until_nul(&bytes).ok().map(CStr::count_bytes) {
             Some(length) => bytes.truncate(length),
             None if bytes.len() < max_length => return Err(Errno::FAULT),
@@ -104,11 +119,16 @@ impl UserMemory<'_> {
     /// This relies on Linux copying page by page, and returning a partial count. The man page of
     /// `process_vm_readv` says that an `iovec` is never split, but it is.
     pub fn read_prefix(self, address: Address, length: usize) -> Vec<u8> {
-        let (mut bytes, remote) = (vec![0; length], [RemoteIoVec { base: address as usize, len: length }]);
-        let read = || process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(&mut bytes)], &remote);
-        let Some(count) = self.transfer(address, length, read) else { return self.space.peek_bytes(address, length) };
+        let mut bytes = vec![0; length];
+        let count = self.read_into(address, &mut bytes);
         bytes.truncate(count);
         bytes
+    }
+
+    fn read_into(self, address: Address, bytes: &mut [u8]) -> usize {
+        let (length, remote) = (bytes.len(), [RemoteIoVec { base: address as usize, len: bytes.len() }]);
+        let read = || process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(bytes)], &remote);
+        self.transfer(address, length, read).unwrap_or_else(|| self.space.file.read_at(bytes, address).unwrap_or(0))
     }
 
     pub fn write<T: Plain>(self, address: Address, value: &T) -> Result<(), Errno> {
@@ -126,6 +146,7 @@ impl UserMemory<'_> {
 
     /// Writes up to the first fault. Returns how many bytes were written.
     pub fn write_prefix(self, address: Address, bytes: &[u8]) -> usize {
+        read_cache::invalidate();
         let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
         let write = || process_vm_writev(self.tid.as_pid(), &[IoSlice::new(bytes)], &remote);
         self.transfer(address, bytes.len(), write)
@@ -241,6 +262,7 @@ impl AddressSpace {
 
     /// Ignores errors: the process has exited or has unmapped the memory, so nothing will read it.
     pub fn poke_bytes(&self, address: Address, bytes: &[u8]) {
+        read_cache::invalidate();
         let _ = self.file.write_all_at(bytes, address);
     }
 }

@@ -11,9 +11,9 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::event::{PollFd, PollFlags, poll};
 
-use crate::abi::{Pollfd, encode_all};
+use crate::abi::{Address, Pollfd, encode_all};
 use crate::action::SyscallAction::{PassThrough, Unsupported};
-use crate::action::{Handled, execute};
+use crate::action::{Handled, execute, rewrite};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::epolls::marked_id;
 use crate::ids::{Fd, Tid};
@@ -29,6 +29,22 @@ const ALWAYS_READY: PollFlags = PollFlags::IN.union(PollFlags::OUT).union(PollFl
 
 /// A file, and the events that a thread wants from it.
 pub type FileInterest = (Rc<Descriptor>, PollFlags);
+
+/// The signal mask that a syscall sets while it waits.
+#[derive(Clone, Copy)]
+pub struct TemporaryMask {
+    pub address: Address,
+    pub blocked: u64,
+}
+
+impl TemporaryMask {
+    /// If the mask unblocks a pending signal, returns the action by which the kernel delivers it, for a syscall that
+    /// would otherwise wait.
+    pub fn interruption(self, tid: Tid, syscall: &Registers) -> Option<Handled> {
+        let args = [self.address, size_of::<u64>() as u64, 0, 0, 0, 0];
+        (pending_signals(tid) & !self.blocked != 0).then(|| rewrite(syscall.replaced_by(libc::SYS_rt_sigsuspend, args)))
+    }
+}
 
 impl Supervisor {
     /// Notifies the waiters of all files that have changed since the last call, and closes the IP sockets
@@ -54,14 +70,14 @@ impl Supervisor {
     }
 
     /// Passes the events of each file to `finish`, as `poll` would report them. The thread itself polls the
-    /// files that the supervisor cannot, in place of its syscall. `interruption` delivers a pending signal, and
-    /// is the result if no file is ready.
+    /// files that the supervisor cannot, in place of its syscall. If no file is ready, a signal that `mask`
+    /// unblocks is delivered instead.
     pub fn with_events(
         &mut self,
         tid: Tid,
         syscall: &Registers,
         interests: Vec<FileInterest>,
-        interruption: Option<Handled>,
+        mask: Option<TemporaryMask>,
         finish: impl FnOnce(&mut Self, Vec<FileInterest>, Vec<PollFlags>) -> Handled + 'static,
     ) -> Handled {
         let known = self.poll_kernel_files(tid, &interests);
@@ -69,24 +85,18 @@ impl Supervisor {
         let pollfds: Vec<_> = unknown
             .map(|((file, wanted), _)| Pollfd { fd: file.fd.0, events: wanted.bits().cast_signed(), revents: 0 })
             .collect();
-        if !pollfds.is_empty()
-            && let Some(interruption) = interruption
-        {
-            return interruption;
-        }
-        let combine = move |supervisor: &mut Self, answers: Vec<Pollfd>| {
-            let mut answers = answers.iter().map(|answer| PollFlags::from_bits_retain(answer.revents.cast_unsigned()));
-            let events = interests.iter().zip(known).map(|((file, wanted), known)| {
-                known.or_else(|| answers.next()).unwrap_or(PollFlags::empty()) | supervisor.socket_events(file, *wanted)
-            });
-            let events: Vec<_> = events.collect();
-            match interruption {
-                Some(interruption) if events.iter().all(PollFlags::is_empty) => interruption,
-                _ => finish(supervisor, interests, events),
-            }
-        };
+        let interruption = || mask?.interruption(tid, syscall);
         if pollfds.is_empty() {
-            return combine(self, Vec::new());
+            let events = self.combine_events(&interests, known, &[]);
+            if events.iter().all(PollFlags::is_empty)
+                && let Some(interruption) = interruption()
+            {
+                return interruption;
+            }
+            return finish(self, interests, events);
+        }
+        if let Some(interruption) = interruption() {
+            return interruption;
         }
         if size_of_val(&pollfds[..]) as u64 > VDSO_DATA_OFFSET {
             return Ok(Unsupported("a poll of over 500 files in an undumpable process"));
@@ -99,9 +109,27 @@ impl Supervisor {
                     return Ok(PassThrough);
                 }
                 let answers = supervisor.memory(tid).read_array(address, pollfds.len())?;
-                combine(supervisor, answers)
+                let events = supervisor.combine_events(&interests, known, &answers);
+                finish(supervisor, interests, events)
             },
         )
+    }
+
+    /// Fills the gaps in the kernel's `known` events with the thread's `answers`, and adds the events of IP sockets.
+    fn combine_events(
+        &mut self,
+        interests: &[FileInterest],
+        known: Vec<Option<PollFlags>>,
+        answers: &[Pollfd],
+    ) -> Vec<PollFlags> {
+        if interests.iter().any(|(file, _)| file.ip_socket().is_some()) {
+            self.stack();
+        }
+        let mut answers = answers.iter().map(|answer| PollFlags::from_bits_retain(answer.revents.cast_unsigned()));
+        let events = known.into_iter().zip(interests).map(|(known, (file, wanted))| {
+            known.or_else(|| answers.next()).unwrap_or(PollFlags::empty()) | self.socket_events(file, *wanted)
+        });
+        events.collect()
     }
 
     /// Returns the events that the kernel has for each file; `None` where only the thread itself can tell.
@@ -124,7 +152,9 @@ impl Supervisor {
     /// Returns the events of an IP socket, or those that an epoll instance has because of such sockets.
     fn socket_events(&mut self, file: &Descriptor, wanted: PollFlags) -> PollFlags {
         match (&file.kind, self.epoll_id(file)) {
-            (FileKind::IpSocket(socket), _) => self.stack().poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
+            (FileKind::IpSocket(socket), _) => {
+                self.network().stack.poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP)
+            }
             (_, Some(id)) if self.network().epolls.is_ready(id, &self.network().stack) => {
                 wanted & (PollFlags::IN | PollFlags::RDNORM)
             }
@@ -134,6 +164,9 @@ impl Supervisor {
 
     /// Returns whether the kernel has one of these events or an error for a file; `None` if only the thread can tell.
     pub fn is_ready(&self, tid: Tid, file: &Rc<Descriptor>, wanted: PollFlags) -> Option<bool> {
+        if let Some(dup) = self.pollable_dup(tid, file) {
+            return poll(&mut [PollFd::new(dup, wanted)], ZERO_TIMEOUT).ok().map(|ready| ready > 0);
+        }
         self.poll_kernel_files(tid, &[(Rc::clone(file), wanted)])[0].map(|events| !events.is_empty())
     }
 
@@ -146,7 +179,8 @@ impl Supervisor {
 
     /// Returns the reason for waiting until one of these files, which are not ready, may have changed.
     pub fn watch(&self, tid: Tid, interests: Vec<FileInterest>) -> WaitReason {
-        let mut watch = EventWait::default();
+        let (channels, files) = (Vec::with_capacity(interests.len() + 1), Vec::with_capacity(interests.len()));
+        let mut watch = EventWait { channels, files, fifo: None };
         for (file, wanted) in interests {
             watch.channels.extend(file.epoll_id.get().copied().flatten().map(Channel::Epoll));
             match file.kind {

@@ -10,6 +10,7 @@ use splitbrain_core::base::log_target::SCHEDULER;
 
 use crate::descriptors::open_fds;
 use crate::diagnostics::shown_deadline;
+use crate::id_map::IdMap;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::Process;
 use crate::thread::Thread;
@@ -22,9 +23,10 @@ use crate::wait::{Channel, Wait, WaitReason, Waiters};
 /// 3. `waiters` indexes exactly the `waits`.
 #[derive(Default)]
 pub struct Tasks {
-    processes: BTreeMap<Pid, Process>,
-    threads: BTreeMap<Tid, Thread>,
-    waits: BTreeMap<Tid, Wait>,
+    processes: IdMap<Pid, Process>,
+    threads: IdMap<Tid, Thread>,
+    /// Each thread has an entry, so blocking allocates nothing.
+    waits: IdMap<Tid, Option<Wait>>,
     pub waiters: Waiters,
     /// The ids of all threads, and of all processes that have ever run. The id of a process lives on as
     /// that of its process group, and in signals that it has sent.
@@ -59,11 +61,13 @@ impl Tasks {
         log::debug!(target: SCHEDULER, "thread {} starts in process {}, with host tid {tid}", thread.virtual_tid, self[thread.pid].virtual_pid);
         self[thread.pid].threads.push(tid);
         self.threads.insert(tid, thread);
+        self.waits.insert(tid, None);
     }
 
     pub fn remove_thread(&mut self, tid: Tid) {
         self.unblock(tid);
-        let Some(thread) = self.threads.remove(&tid) else { return };
+        self.waits.remove(tid);
+        let Some(thread) = self.threads.remove(tid) else { return };
         log::debug!(target: SCHEDULER, "thread {} ends", thread.virtual_tid);
         self[thread.pid].threads.retain(|other| *other != tid);
         if tid != Tid::leader_of(thread.pid) {
@@ -75,22 +79,22 @@ impl Tasks {
     /// Removes a child that a wait has reported, unless that has only stopped or continued. Returns it.
     pub fn reap(&mut self, pid: Pid) -> Option<Process> {
         self.process(pid).filter(|process| process.is_zombie)?;
-        self.processes.remove(&pid)
+        self.processes.remove(pid)
     }
 
     pub fn block(&mut self, tid: Tid, wait: Wait) {
         log::debug!(target: SCHEDULER, "thread {} waits for {:?} {}", self.log_id(tid), wait.reason, shown_deadline(wait.deadline));
         self.waiters.add(tid, &wait);
-        self.waits.insert(tid, wait);
+        *self.waits.get_mut(tid).expect("the thread is alive") = Some(wait);
     }
 
     /// Ends the wait of a thread, if it is blocked, and returns it.
     pub fn unblock(&mut self, tid: Tid) -> Option<Wait> {
-        self.waits.remove(&tid).inspect(|wait| self.waiters.remove(wait))
+        self.waits.get_mut(tid)?.take().inspect(|wait| self.waiters.remove(wait))
     }
 
     pub fn wait(&self, tid: Tid) -> Option<&Wait> {
-        self.waits.get(&tid)
+        self.waits.get(tid)?.as_ref()
     }
 
     /// Changes the wait of a thread, and the one that it is about to restart.
@@ -121,11 +125,11 @@ impl Tasks {
     }
 
     pub fn thread(&self, tid: Tid) -> Option<&Thread> {
-        self.threads.get(&tid)
+        self.threads.get(tid)
     }
 
     pub fn process(&self, pid: Pid) -> Option<&Process> {
-        self.processes.get(&pid)
+        self.processes.get(pid)
     }
 
     pub fn is_alive(&self, pid: Pid) -> bool {
@@ -143,12 +147,12 @@ impl Tasks {
 
     /// Returns all threads, in no reproducible order.
     pub fn tids(&self) -> Vec<Tid> {
-        self.threads.keys().copied().collect()
+        self.threads.iter().map(|(tid, _)| tid).collect()
     }
 
     /// Returns all processes, zombies included, in no reproducible order.
     pub fn processes(&self) -> impl Iterator<Item = (Pid, &Process)> {
-        self.processes.iter().map(|(pid, process)| (*pid, process))
+        self.processes.iter()
     }
 
     pub fn processes_mut(&mut self) -> impl Iterator<Item = &mut Process> {
@@ -184,12 +188,12 @@ impl Tasks {
     }
 
     pub fn real_tid(&self, virtual_tid: VirtualPid) -> Option<Tid> {
-        self.real_ids.get(&virtual_tid).map(|id| Tid::leader_of(*id)).filter(|tid| self.threads.contains_key(tid))
+        self.real_ids.get(&virtual_tid).map(|id| Tid::leader_of(*id)).filter(|tid| self.threads.contains(*tid))
     }
 
     /// Translates the id of a process or of a thread: many syscalls take either.
     pub fn real_pid(&self, virtual_pid: VirtualPid) -> Option<Pid> {
-        let exists = |id: &Pid| self.processes.contains_key(id) || self.threads.contains_key(&Tid::leader_of(*id));
+        let exists = |id: &Pid| self.processes.contains(*id) || self.threads.contains(Tid::leader_of(*id));
         self.real_ids.get(&virtual_pid).copied().filter(exists)
     }
 
@@ -216,13 +220,13 @@ impl Index<Tid> for Tasks {
     type Output = Thread;
 
     fn index(&self, tid: Tid) -> &Thread {
-        self.threads.get(&tid).expect("the thread is alive")
+        self.threads.get(tid).expect("the thread is alive")
     }
 }
 
 impl IndexMut<Tid> for Tasks {
     fn index_mut(&mut self, tid: Tid) -> &mut Thread {
-        self.threads.get_mut(&tid).expect("the thread is alive")
+        self.threads.get_mut(tid).expect("the thread is alive")
     }
 }
 
@@ -230,12 +234,12 @@ impl Index<Pid> for Tasks {
     type Output = Process;
 
     fn index(&self, pid: Pid) -> &Process {
-        self.processes.get(&pid).expect("the process has not been reaped")
+        self.processes.get(pid).expect("the process has not been reaped")
     }
 }
 
 impl IndexMut<Pid> for Tasks {
     fn index_mut(&mut self, pid: Pid) -> &mut Process {
-        self.processes.get_mut(&pid).expect("the process has not been reaped")
+        self.processes.get_mut(pid).expect("the process has not been reaped")
     }
 }

@@ -8,6 +8,7 @@ use splitbrain_sys::ptrace;
 
 use crate::abi::{Plain as _, Siginfo};
 use crate::ids::Tid;
+use crate::read_cache;
 
 /// How `PTRACE_O_TRACESYSGOOD` marks a syscall stop.
 const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
@@ -137,6 +138,7 @@ impl WaitStatus {
 
 /// Waits until a thread stops or exits; with `None`, any thread.
 pub fn wait_for(tid: Option<Tid>) -> io::Result<WaitStatus> {
+    read_cache::invalidate();
     let options = WaitOptions::from_bits_retain(libc::__WALL.cast_unsigned());
     let change = match tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw())) {
         Some(pid) => waitpid(Some(pid), options)?,

@@ -125,15 +125,71 @@ impl WaitReason {
         Self::Event(EventWait { channels: vec![channel], ..EventWait::default() })
     }
 
-    fn channels(&self) -> Vec<Channel> {
+    fn with_channels(&self, visit: impl FnOnce(&[Channel])) {
         match self {
-            Self::Futex { key, .. } => vec![Channel::Futex(key.clone())],
-            Self::Throttled { .. } => vec![Channel::Pause],
-            Self::Spinning { .. } => vec![Channel::Memory],
-            Self::Linger(socket) => vec![Channel::Linger(*socket)],
-            Self::Event(watch) => watch.channels.clone(),
-            Self::Vfork { child } => vec![Channel::Vfork(*child)],
-            Self::Sleep | Self::GroupStop | Self::Disk { .. } | Self::Stall => Vec::new(),
+            Self::Futex { key, .. } => visit(&[Channel::Futex(key.clone())]),
+            Self::Throttled { .. } => visit(&[Channel::Pause]),
+            Self::Spinning { .. } => visit(&[Channel::Memory]),
+            Self::Linger(socket) => visit(&[Channel::Linger(*socket)]),
+            Self::Event(watch) => visit(&watch.channels),
+            Self::Vfork { child } => visit(&[Channel::Vfork(*child)]),
+            Self::Sleep | Self::GroupStop | Self::Disk { .. } | Self::Stall => {}
+        }
+    }
+}
+
+impl Channel {
+    fn is_readiness(&self) -> bool {
+        matches!(self, Self::File(_) | Self::Socket(_) | Self::Epoll(_))
+    }
+
+    /// Returns the index of a channel that is consulted in every turn or step, although hardly any thread waits on it.
+    fn fixed_index(&self) -> Option<usize> {
+        match self {
+            Self::FileSystem => Some(0),
+            Self::Anything => Some(1),
+            Self::Pause => Some(2),
+            Self::Memory => Some(3),
+            _ => None,
+        }
+    }
+}
+
+/// The threads on each channel, longest waiter first.
+#[derive(Default)]
+struct ChannelLists {
+    fixed: [BTreeMap<Ticket, Tid>; 4],
+    others: BTreeMap<Channel, BTreeMap<Ticket, Tid>>,
+}
+
+impl ChannelLists {
+    #[inline]
+    fn get(&self, channel: &Channel) -> Option<&BTreeMap<Ticket, Tid>> {
+        match channel.fixed_index() {
+            Some(index) => (!self.fixed[index].is_empty()).then_some(&self.fixed[index]),
+            None => self.others.get(channel),
+        }
+    }
+
+    fn add(&mut self, channels: &[Channel], ticket: Ticket, tid: Tid) {
+        for channel in channels {
+            match channel.fixed_index() {
+                Some(index) => self.fixed[index].insert(ticket, tid),
+                None => self.others.entry(channel.clone()).or_default().insert(ticket, tid),
+            };
+        }
+    }
+
+    fn remove(&mut self, channels: &[Channel], ticket: Ticket) {
+        for channel in channels {
+            if let Some(index) = channel.fixed_index() {
+                self.fixed[index].remove(&ticket);
+            } else if let Some(waiters) = self.others.get_mut(channel) {
+                waiters.remove(&ticket);
+                if waiters.is_empty() {
+                    self.others.remove(channel);
+                }
+            }
         }
     }
 }
@@ -141,7 +197,11 @@ impl WaitReason {
 /// The index of the blocked threads. Each list has the longest waiter first.
 #[derive(Default)]
 pub struct Waiters {
-    by_channel: BTreeMap<Channel, BTreeMap<Ticket, Tid>>,
+    by_channel: ChannelLists,
+    /// The last thread that has begun to wait for a few files, and its channels. It enters `by_channel` only when the
+    /// next one comes, so an event loop that blocks and wakes changes no list.
+    newest: Option<(Ticket, Tid)>,
+    newest_channels: Vec<Channel>,
     by_deadline: BTreeMap<(Nanoseconds, Ticket), Tid>,
     /// The threads of which a channel has been notified since they blocked.
     notified: BTreeMap<Ticket, Tid>,
@@ -149,20 +209,23 @@ pub struct Waiters {
 
 impl Waiters {
     pub fn add(&mut self, tid: Tid, wait: &Wait) {
-        for channel in wait.reason.channels() {
-            self.by_channel.entry(channel).or_default().insert(wait.ticket, tid);
-        }
+        /// So many channels are searched one by one.
+        const MAX_NEWEST_CHANNELS: usize = 128;
+        wait.reason.with_channels(|channels| {
+            if channels.len() > MAX_NEWEST_CHANNELS || !channels.iter().all(Channel::is_readiness) {
+                return self.by_channel.add(channels, wait.ticket, tid);
+            }
+            if let Some((ticket, older)) = self.newest.replace((wait.ticket, tid)) {
+                self.by_channel.add(&self.newest_channels, ticket, older);
+            }
+            channels.clone_into(&mut self.newest_channels);
+        });
         self.by_deadline.extend(wait.deadline.map(|deadline| ((deadline, wait.ticket), tid)));
     }
 
     pub fn remove(&mut self, wait: &Wait) {
-        for channel in wait.reason.channels() {
-            if let Some(waiters) = self.by_channel.get_mut(&channel) {
-                waiters.remove(&wait.ticket);
-                if waiters.is_empty() {
-                    self.by_channel.remove(&channel);
-                }
-            }
+        if self.newest.take_if(|(ticket, _)| *ticket == wait.ticket).is_none() {
+            wait.reason.with_channels(|channels| self.by_channel.remove(channels, wait.ticket));
         }
         if let Some(deadline) = wait.deadline {
             self.by_deadline.remove(&(deadline, wait.ticket));
@@ -170,13 +233,16 @@ impl Waiters {
         self.notified.remove(&wait.ticket);
     }
 
+    /// Returns the threads on a channel. Those that wait for files can only be notified.
+    #[inline]
     pub fn on(&self, channel: &Channel) -> impl Iterator<Item = Tid> + use<'_> {
-        self.by_channel.get(channel).into_iter().flat_map(|waiters| waiters.values().copied())
+        assert!(!channel.is_readiness(), "the list of a file lacks the newest waiter");
+        self.by_channel.get(channel).map(BTreeMap::values).unwrap_or_default().copied()
     }
 
     pub fn has_shared_futexes(&self) -> bool {
         let first = Channel::Futex(FutexKey::Shared { file_id: String::new(), offset: 0 });
-        matches!(self.by_channel.range(first..).next(), Some((Channel::Futex(_), _)))
+        matches!(self.by_channel.others.range(first..).next(), Some((Channel::Futex(_), _)))
     }
 
     /// Returns the threads that have a deadline, the earliest first.
@@ -185,13 +251,25 @@ impl Waiters {
     }
 
     /// Makes the threads on a channel try their syscalls again, when no thread is runnable.
+    #[inline]
     pub fn notify(&mut self, channel: &Channel) {
-        self.notified.extend(self.by_channel.get(channel).into_iter().flatten());
+        if let Some(waiters) = self.by_channel.get(channel) {
+            self.notified.extend(waiters);
+        }
+        if let Some((ticket, tid)) = self.newest
+            && channel.is_readiness()
+            && self.newest_channels.contains(channel)
+        {
+            self.notified.insert(ticket, tid);
+        }
     }
 
-    /// Like [`Waiters::notify`], but leaves out the thread that has caused the event.
+    /// Like [`Waiters::notify`], but leaves out the thread that has caused the event. The channel is not that of a file.
+    #[inline]
     pub fn notify_others(&mut self, channel: &Channel, cause: Tid) {
-        self.notified.extend(self.by_channel.get(channel).into_iter().flatten().filter(|(_, tid)| **tid != cause));
+        if let Some(waiters) = self.by_channel.get(channel) {
+            self.notified.extend(waiters.iter().filter(|(_, tid)| **tid != cause));
+        }
     }
 
     pub fn notify_thread(&mut self, ticket: Ticket, tid: Tid) {
@@ -229,6 +307,21 @@ mod tests {
         waiters.notify(&Channel::Ipc);
         let order: Vec<_> = std::iter::from_fn(|| waiters.take_notified()).map(Tid::as_raw).collect();
         assert_eq!(order, [30, 10, 20]);
+    }
+
+    #[test]
+    fn a_file_notifies_its_older_waiters_and_the_newest_while_that_waits() {
+        let (mut waiters, mut queue) = (Waiters::default(), RunQueue::default());
+        let file = |id| Channel::File(DescriptorId(id));
+        let waits = [(3, 1), (2, 2), (1, 1)].map(|(tid, id)| block(&mut waiters, &mut queue, tid, file(id), None));
+        let notified = |waiters: &mut Waiters, id| {
+            waiters.notify(&file(id));
+            std::iter::from_fn(|| waiters.take_notified()).map(Tid::as_raw).collect::<Vec<_>>()
+        };
+        assert_eq!(notified(&mut waiters, 1), [3, 1]);
+        assert_eq!(notified(&mut waiters, 2), [2]);
+        waiters.remove(&waits[2]);
+        assert_eq!(notified(&mut waiters, 1), [3]);
     }
 
     #[test]

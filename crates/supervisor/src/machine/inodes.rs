@@ -155,6 +155,9 @@ impl Inodes {
     /// Tells the other nodes what has changed in this step.
     pub fn end_step(&mut self) {
         self.has_read_journal = false;
+        if self.changed.is_empty() {
+            return;
+        }
         let mut changed = std::mem::take(&mut self.changed);
         changed.retain(|key| self.mount_of(*key).is_persistent());
         let Some(journal) = &mut self.journal else { return };

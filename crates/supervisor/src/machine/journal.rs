@@ -11,7 +11,7 @@ use std::path::Path;
 use crate::abi::{Plain as _, encode_all, plain_structs};
 
 /// How many entries are read with one syscall.
-const ENTRIES_PER_READ: usize = 256;
+const ENTRIES_PER_READ: usize = 32;
 
 plain_structs! {
     /// The state of an inode after a step.

@@ -1,9 +1,9 @@
 //! `epoll_ctl` and `epoll_wait`. They combine the kernel's entries with those in `epolls.rs`.
 
+use std::mem::MaybeUninit;
 use std::rc::Rc;
 
 use nix::libc;
-use rustix::buffer::spare_capacity;
 use rustix::event::PollFlags;
 use rustix::event::epoll::{self, EventFlags};
 use rustix::io::Errno;
@@ -69,16 +69,18 @@ fn decode(bytes: &[u8]) -> EpollEvent {
 }
 
 fn write_events(memory: UserMemory<'_>, address: Address, events: &[EpollEvent]) -> Result<(), Errno> {
-    let bytes =
-        events.iter().flat_map(|event| event.events.bits().to_le_bytes().into_iter().chain(event.data.to_le_bytes()));
-    memory.write_bytes(address, &bytes.collect::<Vec<_>>())
+    let mut bytes = Vec::with_capacity(events.len() * EVENT_BYTES);
+    for event in events {
+        event.events.bits().encode(&mut bytes);
+        event.data.encode(&mut bytes);
+    }
+    memory.write_bytes(address, &bytes)
 }
 
 /// `epoll_wait` and `epoll_pwait`.
 pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, events, room, timeout_ms, ..] = syscall.args();
-    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
-    let interruption = if timeout_ms as i32 == 0 { None } else { interruption };
+    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
     access_ok(events)?;
     let file = supervisor.descriptor(tid, syscall.fd())?;
     if !matches!(file.kind, FileKind::Epoll | FileKind::Unknown) || room as i32 <= 0 {
@@ -92,6 +94,7 @@ pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     {
         return supervisor.add_kernel_events(tid, syscall, &file, id, found);
     }
+    let interruption = if timeout_ms as i32 == 0 { None } else { mask.and_then(|it| it.interruption(tid, syscall)) };
     // An epoll fd is readable when it has events.
     match (supervisor.is_ready(tid, &file, PollFlags::IN), interruption) {
         (Some(true), _) => Ok(PassThrough),
@@ -180,8 +183,11 @@ impl Supervisor {
                 return execute(rest, move |_, more| Ok(Return(count + more.max(0))));
             }
         };
-        let mut fetched = Vec::with_capacity(room.min(MAX_KERNEL_EVENTS));
-        epoll::wait(dup, spare_capacity(&mut fetched), ZERO_TIMEOUT)?;
+        let mut buffer = [MaybeUninit::<epoll::Event>::uninit(); MAX_KERNEL_EVENTS];
+        let (fetched, _) = epoll::wait(dup, &mut buffer[..room.min(MAX_KERNEL_EVENTS)], ZERO_TIMEOUT)?;
+        if fetched.is_empty() {
+            return Ok(Return(count));
+        }
         let nested = self.network().epolls.nested_data(id);
         let is_repeated =
             |event: &EpollEvent| nested.contains(&event.data) && found.iter().any(|it| it.data == event.data);

@@ -23,7 +23,7 @@ use crate::state::Supervisor;
 /// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. The last one promises nothing about a power loss.
 pub fn fsync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
-    if file.flags(tid).contains(OFlags::PATH) {
+    if *file.is_path_only.get_or_init(|| file.flags(tid).contains(OFlags::PATH)) {
         return Err(Errno::BADF);
     }
     match &file.kind {

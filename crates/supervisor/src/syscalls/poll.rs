@@ -4,7 +4,7 @@ use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Pollfd, Timespec, Timeval, encode_all, field_address};
+use crate::abi::{Address, NULL, PAGE_BYTES, Pollfd, Timespec, Timeval, encode_all, field_address};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::ids::{Fd, Tid};
@@ -27,29 +27,35 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         libc::SYS_poll => supervisor.clock.deadline_after_ms(timeout as i32),
         _ => supervisor.read_deadline(tid, timeout)?,
     };
-    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
+    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
     if u64::from(count as u32) > supervisor.tasks.process_of(tid).limits.0[libc::RLIMIT_NOFILE as usize][0] {
         return Err(Errno::INVAL);
     }
     let mut pollfds: Vec<Pollfd> = supervisor.memory(tid).read_array(address, count as u32 as usize)?;
-    let (mut interests, mut indexes) = (Vec::new(), Vec::new());
-    for (index, pollfd) in pollfds.iter_mut().enumerate() {
+    // Writing what is there already would only show that the array is writable, as the top of the stack is.
+    let is_cleared = pollfds.iter().all(|pollfd| pollfd.revents == 0)
+        && address.wrapping_sub(syscall.0.rsp).saturating_add(size_of_val(&pollfds[..]) as u64) <= PAGE_BYTES;
+    let mut interests = Vec::with_capacity(pollfds.len());
+    for pollfd in &mut pollfds {
         pollfd.revents = 0;
         match (pollfd.fd >= 0).then(|| supervisor.descriptor(tid, Fd(pollfd.fd))) {
             Some(Ok(file)) => {
                 interests.push((file, PollFlags::from_bits_retain(pollfd.events.cast_unsigned())));
-                indexes.push(index);
             }
             Some(Err(_)) => pollfd.revents = libc::POLLNVAL,
             None => {}
         }
     }
-    supervisor.with_events(tid, syscall, interests, interruption, move |supervisor, interests, events| {
-        for (index, events) in indexes.into_iter().zip(events) {
-            pollfds[index].revents = events.bits().cast_signed();
+    supervisor.with_events(tid, syscall, interests, mask, move |supervisor, interests, events| {
+        let open = pollfds.iter_mut().filter(|pollfd| pollfd.fd >= 0 && pollfd.revents != libc::POLLNVAL);
+        for (pollfd, events) in open.zip(events) {
+            pollfd.revents = events.bits().cast_signed();
         }
-        write_revents(supervisor.memory(tid), address, &pollfds)?;
-        match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
+        let ready = pollfds.iter().filter(|pollfd| pollfd.revents != 0).count();
+        if ready > 0 || !is_cleared {
+            write_revents(supervisor.memory(tid), address, &pollfds)?;
+        }
+        match ready {
             0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
             ready => Ok(Return(ready as i64)),
         }
@@ -70,14 +76,14 @@ fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -
 /// `select`, whose timeout is a `timeval`, and `pselect6`, whose timeout is a `timespec`.
 pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let deadline = supervisor.select_deadline(tid, syscall)?;
-    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
+    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
     let sets = supervisor.read_fd_sets(tid, syscall)?;
     let mut interests = Vec::new();
     for (fd, wanted) in sets.members() {
         interests.push((supervisor.descriptor(tid, fd)?, wanted));
     }
     let select = *syscall;
-    supervisor.with_events(tid, syscall, interests, interruption, move |supervisor, interests, events| {
+    supervisor.with_events(tid, syscall, interests, mask, move |supervisor, interests, events| {
         let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
         if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
             supervisor.update_select_timeout(tid, &select, deadline);

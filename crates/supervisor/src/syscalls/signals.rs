@@ -18,10 +18,11 @@ use crate::action::{Handled, Resume, execute, on_success, rewrite};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::memory::UserMemory;
 use crate::process::{fdinfo_field, has_handler};
+use crate::readiness::TemporaryMask;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
-use crate::tracing::{Signal, blocked_signals, pending_signals};
+use crate::tracing::{Signal, blocked_signals};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
 
 /// The values of `si_code` for which the kernel sets `si_pid`. For `SIGCHLD` it always does, and
@@ -151,7 +152,8 @@ pub fn signalfd(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled
 
 pub fn sigsuspend(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     supervisor.memory(tid).read::<u64>(syscall.args()[0])?;
-    supervisor.check_temporary_sigmask(tid, syscall)?.unwrap_or(Ok(Block(WaitReason::Sleep, None)))
+    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
+    mask.and_then(|mask| mask.interruption(tid, syscall)).unwrap_or(Ok(Block(WaitReason::Sleep, None)))
 }
 
 /// Returns the address of the signal mask that a syscall sets while it waits, or null, and its size.
@@ -230,15 +232,13 @@ impl Supervisor {
         self.memory(tid).read_optional(address).ok()?
     }
 
-    /// Checks the signal mask that a syscall sets while it waits. If that unblocks a pending signal,
-    /// returns the action by which the kernel delivers it, for a syscall that would otherwise wait.
-    pub fn check_temporary_sigmask(&self, tid: Tid, syscall: &Registers) -> Result<Option<Handled>, Errno> {
+    /// Checks the signal mask that a syscall sets while it waits, and returns it if there is one.
+    pub fn check_temporary_sigmask(&self, tid: Tid, syscall: &Registers) -> Result<Option<TemporaryMask>, Errno> {
         let [address, size] = sigmask_argument(self.memory(tid), syscall)?;
         if address != NULL && size != size_of::<u64>() as u64 {
             return Err(Errno::INVAL);
         }
-        let mask = self.memory(tid).read_optional::<u64>(address)?.filter(|mask| pending_signals(tid) & !mask != 0);
-        Ok(mask.map(|_| rewrite(syscall.replaced_by(libc::SYS_rt_sigsuspend, [address, size, 0, 0, 0, 0]))))
+        Ok(self.memory(tid).read_optional(address)?.map(|blocked| TemporaryMask { address, blocked }))
     }
 
     /// Lets the read of a signalfd proceed, and translates the pids in its `signalfd_siginfo`s.
