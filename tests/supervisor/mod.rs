@@ -48,6 +48,8 @@ mod run_lines;
 mod sanitizers;
 mod setup;
 #[cfg(target_arch = "x86_64")]
+mod socket_buffers;
+#[cfg(target_arch = "x86_64")]
 mod socket_sequences;
 #[cfg(target_arch = "x86_64")]
 mod sockets;
@@ -61,6 +63,8 @@ mod stream_faults;
 mod syscall_log;
 #[cfg(target_arch = "x86_64")]
 mod syscall_loops;
+#[cfg(target_arch = "x86_64")]
+mod variables;
 #[cfg(target_arch = "x86_64")]
 mod waits;
 #[cfg(target_arch = "x86_64")]
