@@ -30,6 +30,7 @@ mod disks;
 mod host_independence;
 #[cfg(target_arch = "x86_64")]
 mod hosts;
+mod inherited;
 #[cfg(target_arch = "x86_64")]
 mod localhost;
 #[cfg(target_arch = "x86_64")]

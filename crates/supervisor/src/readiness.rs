@@ -122,9 +122,6 @@ impl Supervisor {
         known: Vec<Option<PollFlags>>,
         answers: &[Pollfd],
     ) -> Vec<PollFlags> {
-        if interests.iter().any(|(file, _)| file.ip_socket().is_some()) {
-            self.stack();
-        }
         let mut answers = answers.iter().map(|answer| PollFlags::from_bits_retain(answer.revents.cast_unsigned()));
         let events = known.into_iter().zip(interests).map(|(known, (file, wanted))| {
             known.or_else(|| answers.next()).unwrap_or(PollFlags::empty()) | self.socket_events(file, *wanted)
@@ -152,9 +149,7 @@ impl Supervisor {
     /// Returns the events of an IP socket, or those that an epoll instance has because of such sockets.
     fn socket_events(&mut self, file: &Descriptor, wanted: PollFlags) -> PollFlags {
         match (&file.kind, self.epoll_id(file)) {
-            (FileKind::IpSocket(socket), _) => {
-                self.network().stack.poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP)
-            }
+            (FileKind::IpSocket(socket), _) => self.stack().poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
             (_, Some(id)) if self.network().epolls.is_ready(id, &self.network().stack) => {
                 wanted & (PollFlags::IN | PollFlags::RDNORM)
             }

@@ -182,7 +182,7 @@ impl Supervisor {
         }
         let pid = self.tsc_trap.suspended(|| command.fork())?;
         self.has_launched = true;
-        // The watchdog's thread reads the clock often and has to preempt tracees, so it inherits neither setting.
+        // The watchdog's thread, which reads the clock often, must not inherit the trap.
         self.tsc_trap.suspended(|| self.watchdog.start(self.step_limit_ms));
         Ok(pid)
     }

@@ -86,14 +86,14 @@ fn become_program(
     }
     // If the kernel refuses this, the master warns.
     let _ = disable_address_randomization();
+    // The allocator of the master refuses huge pages for its process, and programs inherit that.
+    let _ = set_thp_disable(false);
     if config.guarded == Guarded::Helper && words.iter().take(SUPERVISOR_COMMAND.len()).eq(SUPERVISOR_COMMAND) {
         drop_guard_state(config)?;
         let code = node_main(&words[2..]);
         // An `ExitCode` does not reveal its number.
         exit((0..=u8::MAX).find(|number| ExitCode::from(*number) == code).map_or(1, i32::from));
     }
-    // The allocator of the master refuses huge pages for its process, and programs inherit that.
-    let _ = set_thp_disable(false);
     let error = exec_program(words, |command| command);
     Err(not_started(&words[0], &error))
 }
