@@ -118,7 +118,7 @@ impl Process {
         self.spin.counting = parent.spin.counting.clone();
     }
 
-    /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.
+    /// Returns whether it runs the user's program, and no longer the one in `launcher.rs`.
     pub fn has_execed(&self) -> bool {
         self.scratch != NULL
     }
