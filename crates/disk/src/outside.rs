@@ -170,7 +170,9 @@ impl OutsideFiles {
     /// Notes a sync, as if the files were on a disk of this model.
     pub fn note_sync(&mut self, target: SyncTarget, model: DiskModel) {
         match target {
-            SyncTarget::File(file) | SyncTarget::FileRange { file, .. } => _ = self.unsynced_data.remove(&file),
+            SyncTarget::File(file) | SyncTarget::FileRange { file, .. } | SyncTarget::MappedRange { file, .. } => {
+                _ = self.unsynced_data.remove(&file)
+            }
             SyncTarget::Directory(synced) => self.unsynced_names.retain(|_, directory| *directory != synced),
             SyncTarget::Everything => self.unsynced_data.clear(),
         }
