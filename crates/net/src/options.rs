@@ -176,6 +176,8 @@ pub struct OptionValue<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct SocketOptions {
     integers: BTreeMap<(i32, i32), i32>,
+    /// The [bits](IntegerOption::bit) of `integers`. Each packet asks for a dozen options, and few are ever set.
+    set_bits: u64,
     pub is_lingering: bool,
     pub linger_seconds: i32,
     /// By [`Direction`].
@@ -188,6 +190,11 @@ pub struct SocketOptions {
 impl IntegerOption {
     pub fn find(level: i32, name: i32) -> Option<Self> {
         TABLE.iter().find(|option| (option.level, option.name) == (level, name)).copied()
+    }
+
+    /// Returns a bit that few other options have.
+    fn bit(self) -> u64 {
+        1 << ((self.level * 7 + self.name) & 63)
     }
 
     /// Returns the value to store.
@@ -220,6 +227,9 @@ impl<'a> OptionValue<'a> {
 
 impl SocketOptions {
     pub fn get(&self, option: IntegerOption) -> i32 {
+        if self.set_bits & option.bit() == 0 {
+            return option.default;
+        }
         self.integers.get(&(option.level, option.name)).copied().unwrap_or(option.default)
     }
 
@@ -233,6 +243,7 @@ impl SocketOptions {
     }
 
     pub fn set(&mut self, option: IntegerOption, value: i32) {
+        self.set_bits |= option.bit();
         self.integers.insert((option.level, option.name), value);
     }
 

@@ -7,6 +7,7 @@ use splitbrain_core::ip::{IpPacket, IpProtocol, Marks, Segment, TcpHeader, icmp_
 use crate::packet::{NetPacket, PacketBody, TcpSegment, WINDOW_SHIFT};
 
 const ICMP_HEADER_BYTES: usize = 8;
+const MAX_OPTION_BYTES: usize = 40;
 
 // The kinds of TCP options.
 const PADDING: u8 = 1;
@@ -40,7 +41,7 @@ pub fn encode(packet: &NetPacket) -> Vec<u8> {
 }
 
 fn encode_options(segment: &TcpSegment) -> Vec<u8> {
-    let mut options = Vec::new();
+    let mut options = Vec::with_capacity(MAX_OPTION_BYTES);
     if segment.has(Segment::SYN) {
         let [high, low] = segment.mss.to_be_bytes();
         options.extend([MSS, 4, high, low, PADDING, WINDOW_SCALE, 3, WINDOW_SHIFT]);

@@ -93,12 +93,12 @@ pub fn octets_of(address: IpAddr) -> Vec<u8> {
 fn ip_header(from: IpAddr, to: IpAddr, marks: Marks, protocol: u8) -> Vec<u8> {
     const DO_NOT_FRAGMENT: u8 = 0x40;
     let Marks { hop_limit, traffic_class } = marks;
-    let fixed: &[u8] = if from.is_ipv4() {
-        &[0x45, traffic_class, 0, 0, 0, 0, DO_NOT_FRAGMENT, 0, hop_limit, protocol, 0, 0]
-    } else {
-        &[0x60 | traffic_class >> 4, traffic_class << 4, 0, 0, 0, 0, protocol, hop_limit]
-    };
-    [fixed, &octets_of(from), &octets_of(to)].concat()
+    if let (IpAddr::V4(from), IpAddr::V4(to)) = (from, to) {
+        let fixed = [0x45, traffic_class, 0, 0, 0, 0, DO_NOT_FRAGMENT, 0, hop_limit, protocol, 0, 0];
+        return [&fixed[..], &from.octets(), &to.octets()].concat();
+    }
+    let fixed = [0x60 | traffic_class >> 4, traffic_class << 4, 0, 0, 0, 0, protocol, hop_limit];
+    [&fixed[..], &octets_of(from), &octets_of(to)].concat()
 }
 
 fn tcp_header(from: SocketAddr, to: SocketAddr, header: TcpHeader<'_>) -> Vec<u8> {
