@@ -7,6 +7,8 @@ mod any_program;
 #[cfg(target_arch = "x86_64")]
 mod assertions;
 #[cfg(target_arch = "x86_64")]
+mod batches;
+#[cfg(target_arch = "x86_64")]
 mod bug_examples;
 #[cfg(target_arch = "x86_64")]
 mod clocks;

@@ -14,7 +14,8 @@
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
-//!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls.
+//!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls. `batch.rs`
+//!   sends a supervisor several lines at once.
 //! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
@@ -25,6 +26,7 @@
 //!   its own copy of the working directory.
 
 mod activity;
+mod batch;
 mod context;
 mod cpus;
 mod debugging;

@@ -66,6 +66,8 @@ pub struct NodePipes {
     /// The length of the log at the end of the last step, or at the start of the process.
     pub log_length: u64,
     pub log_tail: LogTail,
+    /// Whether [`NodePipes::read_log`] may have left a rest.
+    pub has_unread_log: bool,
     /// The beginning of the last line that the node was given, which errors quote. Empty before the first line.
     given: Vec<u8>,
     /// The length of that whole line.
@@ -111,6 +113,7 @@ impl NodePipes {
             stderr,
             log: None,
             log_length: 0,
+            has_unread_log: false,
             log_tail: LogTail::default(),
             given: Vec::new(),
             given_length: 0,
@@ -563,7 +566,10 @@ impl NodePipes {
             self.log = Some(log);
         }
         let (log, mut bytes) = (self.log.as_ref()?, Vec::new());
-        log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes).ok().filter(|length| *length > 0)?;
+        self.has_unread_log = log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes).ok()? as u64 == MAX_TAIL_BYTES;
+        if bytes.is_empty() {
+            return None;
+        }
         text.push_str(&String::from_utf8_lossy(&bytes));
         let end = log.metadata().ok()?.len();
         let start = std::mem::replace(&mut self.log_length, end);

@@ -9,7 +9,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
 use splitbrain_core::wire::program_disk::DiskOrder;
-use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BATCH_MARK, Observation, SupervisorEvent};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{
@@ -17,6 +17,7 @@ use splitbrain_sim::cluster::{
     SupervisorMailbox,
 };
 
+use crate::batch::Batch;
 use crate::idle::IdleSlot;
 use crate::launcher::Launcher;
 use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
@@ -42,7 +43,9 @@ pub(super) struct ProcessHost {
     agreement: Option<Consistency>,
     wants_log: bool,
     logs_syscalls: bool,
+    has_debugger: bool,
     ahead: LinesAhead,
+    batch: Batch,
     /// Whether the program has promised to start over when it gets another `init`.
     can_reset: bool,
     /// The place in which the process waits for the next run, if there may be one.
@@ -99,7 +102,9 @@ impl ProcessHost {
             agreement: None,
             wants_log: lines == LineCapture::Wanted,
             logs_syscalls: launcher.syscall_log().is_some(),
+            has_debugger: launcher.context.debugger.is_some(),
             ahead: LinesAhead::default(),
+            batch: Batch::default(),
             can_reset: false,
             next_run: launcher.idle_slot(),
             has_disk: launcher.disk.is_some() && runtime.capabilities().supervisor,
@@ -165,6 +170,10 @@ impl ProcessHost {
             self.pipes.begin_init(self.runtime);
         }
         match input {
+            _ if self.batch.has_offers() => {
+                self.pipes.note_given(&output.line);
+                self.pipes.send_rest(&self.batch.begin_step(&output.line))?;
+            }
             _ if !self.ahead.are_over() => {
                 let rest = self.ahead.begin(&output.line);
                 if rest.len() == output.line.len() {
@@ -197,7 +206,9 @@ impl ProcessHost {
             Err(ProtocolError::Line { problem: LineProblem::Malformed(_), .. }) => self.pipes.await_listener(),
             Ok(()) | Err(_) => {}
         }
-        if self.wants_log {
+        self.batch.end_step();
+        // A supervisor goes on only after a step that has logged nothing, so any news is from a later one.
+        if self.wants_log && !self.batch.is_ahead {
             output.log_bytes = self.pipes.read_log(&mut output.log);
         }
         result.map_err(|error| match error {
@@ -260,6 +271,10 @@ impl ProcessHost {
             let may_observe =
                 self.runtime.capabilities().supervisor && self.mailbox.observations.len() < limits::OUTPUTS_IN_A_STEP;
             let line = self.pipes.receive()?;
+            if line == BATCH_MARK && self.batch.has_offers() {
+                self.batch.is_ahead = true;
+                continue;
+            }
             // Events are not among the lines of the step, which a replay compares.
             match SupervisorEvent::parse_line(line) {
                 Some(SupervisorEvent::Observed(found)) if may_observe => {
@@ -287,7 +302,7 @@ impl ProcessHost {
                 NodeLine::Effect(effect) => output.effects.push(effect),
                 NodeLine::Done(done) if done.step == step => {
                     output.changes = done.state;
-                    if !self.ahead.are_over() {
+                    if !self.ahead.are_over() || self.batch.is_ahead {
                         self.pipes.finish_before_next();
                         return Ok(());
                     }
@@ -424,6 +439,17 @@ impl SteppedProcess for ProcessHost {
     fn send_ahead(&mut self) {
         let LinesAhead { lines, sent, .. } = &mut self.ahead;
         *sent += self.pipes.send_ahead(&lines[*sent..]);
+    }
+
+    fn offer(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
+        // A debugger may stop the run at any event.
+        if self.batch.is_ahead || self.pipes.has_unread_log || self.has_debugger {
+            return false;
+        }
+        let mut line = Vec::new();
+        input.write(&mut line, self.name, header);
+        add_date(&mut line, header.date);
+        self.batch.offer(line)
     }
 
     fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {

@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
+use rustix::fs::{FileType, fstat};
 use splitbrain_container::{SupervisorConfig, die_of};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, Span, Time, beginning, limits};
@@ -14,7 +15,7 @@ use splitbrain_core::wire::envelope::{
     Address, CLOCK, CancelTimer, Done, GiveUp, LineToNode, MASTER, SetTimer, WAKE_TIMER, write_line,
 };
 use splitbrain_core::wire::ports::PORTS;
-use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BATCH_MARK, Observation, SupervisorEvent};
 use splitbrain_host::diagnostic_log;
 
 use crate::disk::Disk;
@@ -36,7 +37,7 @@ use crate::watchdog::cpu_limit_ms;
 pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitCode> {
     let SupervisorConfig { name, now, seed, incarnation, network, .. } = config;
     diagnostic_log::inherit(Some(*name))?;
-    let mut output = Output { node: name.to_string(), bytes: Vec::new(), timer: None };
+    let mut output = Output { node: name.to_string(), bytes: Vec::new(), timer: None, has_events: false };
     let rng_seed = Draw::of(*seed).named(&output.node).numbered(*incarnation);
     if network.is_none() {
         output.send_to_clock(r#"{"type":"shim"}"#);
@@ -57,6 +58,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
     while supervisor.read_line(&mut input, &mut line)? {
         let LineToNode { src, now, step, date, body } = parse_line(&line)?;
         let src = &*src;
+        let log_before = if line.starts_with(BATCH_MARK) { log_length() } else { None };
         let Some(step) = step else {
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
@@ -144,14 +146,30 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         // The master kills a program that writes more than this in a step.
         supervisor.streams.max_output_bytes = limits::BYTES_IN_A_STEP;
         output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
+        // The master may react to an event, and assigns what the log has to this step.
+        if log_before.is_some() && !output.has_events && log_length() == log_before {
+            output.bytes.extend_from_slice(BATCH_MARK);
+            output.bytes.push(b'\n');
+        } else {
+            while line.starts_with(BATCH_MARK) {
+                supervisor.read_line(&mut input, &mut line)?;
+            }
+        }
         output.line_with(CLOCK, |out| Done { step, state: StateChange::default() }.encode(out));
         output.send()?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
+/// Returns the length of the node's log, if this process has that file.
+fn log_length() -> Option<i64> {
+    let log = fstat(io::stderr()).ok()?;
+    FileType::from_raw_mode(log.st_mode).is_file().then_some(log.st_size)
+}
+
 /// Parses a line from the master.
 fn parse_line(line: &[u8]) -> io::Result<LineToNode<'_>> {
+    let line = line.strip_prefix(BATCH_MARK).unwrap_or(line);
     let line = std::str::from_utf8(line.trim_ascii_end()).map_err(io::Error::other)?;
     // A date follows the body, and would be taken for a part of it.
     match LineToNode::read_common(line) {
@@ -217,6 +235,8 @@ pub(crate) struct Output {
     bytes: Vec<u8>,
     /// When the master will wake this node, in microseconds.
     timer: Option<u64>,
+    /// Whether there is an event among the lines.
+    has_events: bool,
 }
 
 impl Output {
@@ -230,6 +250,7 @@ impl Output {
 
     pub fn events(&mut self, events: impl IntoIterator<Item = SupervisorEvent>) {
         for event in events {
+            self.has_events = true;
             event.write_line(&mut self.bytes);
         }
     }
@@ -265,6 +286,7 @@ impl Output {
         let mut out = io::stdout().lock();
         out.write_all(&self.bytes)?;
         self.bytes.clear();
+        self.has_events = false;
         out.flush()
     }
 

@@ -20,6 +20,12 @@ use crate::wire::program_disk::{DiskCall, DiskLoss};
 /// The start of an event's line. A line of the node protocol starts with its envelope instead.
 const PREFIX: &[u8] = b"event ";
 
+/// Precedes the line of a step if the master offers that of the next step right after it.
+///
+/// A supervisor that goes on with the next step writes this as a line before its `done`. Otherwise it skips all offered
+/// lines, and the master sends them again.
+pub const BATCH_MARK: &[u8] = b"+";
+
 /// An order to the supervisor of a node with a network. It is a step, whose line has the node itself as its sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]

@@ -89,7 +89,8 @@ pub fn with_nodes_ahead<T>(
     experiment: &mut Experiment,
     wait: impl FnOnce(&mut Experiment) -> Result<T, RunError>,
 ) -> Result<T, RunError> {
-    let before = experiment.cluster.let_nodes_work_ahead(true);
+    // Compared outputs are read after each event.
+    let before = experiment.cluster.let_nodes_work_ahead(experiment.compared_outputs.is_none());
     let result = wait(experiment);
     experiment.cluster.let_nodes_work_ahead(before);
     result
@@ -108,6 +109,9 @@ fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     }
     handle_node_exits(experiment)?;
     let has_triggered = run_triggered_commands(experiment)?;
+    if has_triggered && experiment.compared_outputs.is_some() {
+        experiment.cluster.let_nodes_work_ahead(false);
+    }
     let has_collected = collect_answers(experiment)?;
     let has_acted = continue_workload(experiment)?;
     Ok(has_triggered || has_collected || has_acted || has_ended)

@@ -69,7 +69,7 @@ pub struct Experiment {
     pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
     /// The exits after typed lines that an `expect exit` may still claim.
     pub held_exits: Vec<HeldExit>,
-    compared_outputs: Option<ComparedOutputs>,
+    pub(super) compared_outputs: Option<ComparedOutputs>,
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,

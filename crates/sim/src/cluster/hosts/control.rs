@@ -26,6 +26,10 @@ pub trait SteppedProcess {
     /// Sends the node its queued inputs, so that it may work on them while other nodes work.
     fn send_ahead(&mut self);
 
+    /// Adds an input that a supervisor gets with its next step, and may go on with. The steps after that one must get
+    /// these inputs, with nothing in between. Returns false if it takes no further offer.
+    fn offer(&mut self, header: StepHeader, input: StepInput<'_>) -> bool;
+
     /// Returns what the cluster exchanges with the supervisor, if the process has one.
     fn supervisor(&mut self) -> Option<&mut SupervisorMailbox>;
 

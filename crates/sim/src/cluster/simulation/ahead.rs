@@ -37,7 +37,7 @@ struct InputsSeen {
 
 impl SimulatedCluster {
     /// Allows or forbids that nodes get inputs early, and returns whether it was allowed before. While it is allowed,
-    /// the caller must execute all events of an instant before it gives a server any other input.
+    /// the caller must execute all events of an instant before it gives a server any other input, or reads its log.
     pub fn let_nodes_work_ahead(&mut self, may_work_ahead: bool) -> bool {
         let may_work_ahead = may_work_ahead && self.spawner.runs_nodes_in_parallel();
         std::mem::replace(&mut self.ahead.is_allowed, may_work_ahead)
@@ -116,7 +116,7 @@ impl SimulatedCluster {
     }
 
     /// Returns the input that an event gives its node, or `None` if that is not certain yet.
-    fn certain_input<'e>(&self, event: &'e QueuedEvent) -> Option<AnyInput<'e>> {
+    pub(super) fn certain_input<'e>(&self, event: &'e QueuedEvent) -> Option<AnyInput<'e>> {
         match event {
             QueuedEvent::Message(message) => {
                 let payload = &message.payload;

@@ -5,7 +5,8 @@
 //!
 //! - `state.rs` has the state of the cluster, and `node.rs` that of a node. `steps.rs` is the event loop, which carries
 //!   out the outputs of steps.
-//! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time.
+//! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time. `batches.rs` gives a
+//!   supervisor several messages at once.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
 //!   faults of links. `tcp.rs` resets connections and splits packets. `localhost.rs` is the machine that the nodes of
 //!   `network=localhost` share.
@@ -35,6 +36,7 @@
 
 mod ahead;
 mod assertions;
+mod batches;
 mod conduct;
 mod consoles;
 mod dates;

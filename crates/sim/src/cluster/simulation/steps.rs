@@ -25,6 +25,7 @@ use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::cluster::queue::{DeferredControl, EventKey, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::runtime::Runtime;
+use crate::cluster::simulation::node::SimulatedNode;
 use crate::cluster::simulation::state::SimulatedCluster;
 
 /// Events, and the passing of time.
@@ -46,7 +47,16 @@ impl SimulatedCluster {
         let Some((key, event)) = self.queue.pop_due(until) else { return Ok(false) };
         // In real time, the event may be late.
         self.advance_time(self.present().max(key.at()))?;
-        let last_given = self.give_ahead(key, &event);
+        let is_batched = |node: &SimulatedNode| node.runtime == Runtime::SupervisedSockets;
+        let last_given = if self.ahead.is_allowed
+            && self.wall_clock.is_none()
+            && self.nodes.get(event.node()).is_some_and(is_batched)
+        {
+            self.offer_batch(&event, until);
+            None
+        } else {
+            self.give_ahead(key, &event)
+        };
         self.execute_event(key, event)?;
         if self.wall_clock.is_some() {
             // All events whose inputs nodes have early are executed before this returns. Otherwise the next command
