@@ -14,7 +14,9 @@ fn run_on_pages(disk: &mut Disk, seed: u64) -> Vec<u8> {
         let end = start + 1 + rng.index(most);
         let pages = start / PAGE..end.div_ceil(PAGE);
         if rng.below(3) == 0 {
-            disk.sync_target(SyncTarget::FileRange { file, start: start as u64, end: end as u64 });
+            let (start, end) = (start as u64, end as u64);
+            let targets = [SyncTarget::FileRange { file, start, end }, SyncTarget::MappedRange { file, start, end }];
+            disk.sync_target(targets[usize::from(byte % 2)]);
             let saved = if disk.log.model == DiskModel::Posix { pages } else { 0..cached.len().div_ceil(PAGE) };
             for page in saved {
                 let Some(end) = dirty.remove(&page) else { continue };
@@ -54,6 +56,21 @@ fn only_a_journal_saves_more_than_the_pages_of_a_range() {
         let lost = disk.crash(None);
         assert!(disk.read("a") == durable, "seed {seed} under {model:?} lost {lost}");
     }
+}
+
+#[test]
+fn an_msync_under_a_journal_saves_only_its_folios() {
+    const FOLIO: usize = 2 << 20;
+    let mut disk = Disk::with_file(DiskModel::Journal, &vec![1; 3 * FOLIO]);
+    let offsets = [FOLIO - 1, FOLIO, 2 * FOLIO - 1, 2 * FOLIO];
+    disk.log.note_mapping(&disk.path("a"), "a");
+    for offset in offsets {
+        disk.open("a").write_all_at(&[2], offset as u64).unwrap();
+    }
+    let (file, start) = (disk.target("a").file().unwrap(), (FOLIO + PAGE) as u64);
+    disk.sync_target(SyncTarget::MappedRange { file, start, end: start + 1 });
+    disk.crash(None);
+    assert_eq!(offsets.map(|offset| disk.read("a")[offset]), [1, 2, 2, 1]);
 }
 
 #[test]
