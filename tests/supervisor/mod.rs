@@ -8,6 +8,7 @@ mod any_program;
 mod assertions;
 #[cfg(target_arch = "x86_64")]
 mod autobind;
+#[cfg(target_arch = "x86_64")]
 mod batches;
 #[cfg(target_arch = "x86_64")]
 mod bug_examples;

@@ -52,6 +52,10 @@ fn python_loops() -> String {
     format!("{} loops.py", python_interpreter())
 }
 
+fn python_counting() -> String {
+    format!("{} counting.py", python_interpreter())
+}
+
 /// Removes the fractions of seconds, in which versions of a runtime differ.
 fn whole_seconds(printed: &str) -> Vec<&str> {
     printed.lines().map(|line| line.split_once('.').map_or(line, |(start, _)| start)).collect()
@@ -133,7 +137,7 @@ fn typed_lines_and_packets_reach_servers_that_spin_also_after_a_pause_and_a_rest
 #[ignore = "slow"]
 fn loops_in_go_end_and_repeat() {
     let (_directory, program) = build("go build -o", "loops.go");
-    assert_eq!(repeated(&each(&program, "flag mutex select")), "flag: 1\nmutex: 1\nselect: 1\n");
+    assert_eq!(repeated(&each(&program, "flag mutex select closed")), "flag: 1\nmutex: 1\nselect: 1\nclosed: 1\n");
 }
 
 #[needs(rustc, namespaces, ptrace)]
@@ -162,14 +166,78 @@ fn a_loop_in_javascript_ends_and_repeats_also_behind_a_shell() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_loop_without_a_cycle_is_preempted_with_one_warning() {
-    let said = run(&["--step-limit", "10"], &each(&python_loops(), "counter"));
+fn loops_that_count_in_python_repeat_with_their_counts() {
+    let printed = repeated(&each(&python_counting(), "local shared work_around_wait"));
+    assert_eq!(whole_seconds(&printed), ["local: 1", "shared: 1", "work_around_wait: 1"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn loops_that_change_memory_repeat_with_their_results() {
+    let (_directory, program) = build("cc -O2 -pthread -o", "counting.c");
+    for kind in ["register", "float", "random", "rand", "ring", "backoff", "mutex", "large"] {
+        let printed = repeated(&each(&program, kind));
+        assert!(printed.starts_with(&format!("{kind}: 1.000, ")), "{printed}");
+    }
+    assert_eq!(whole_seconds(&repeated(&each(&program, "ping_pong"))), ["ping_pong: 0"]);
+}
+
+#[needs(cc, python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn long_computations_take_no_time_and_are_not_taken_for_waits() {
+    let (_directory, program) = build("cc -O2 -pthread -o", "counting.c");
+    for (program, kinds) in [
+        (program, "bound unsigned nested quotient search recursion limit"),
+        (python_counting(), "bound counted mining"),
+    ] {
+        let said = run(&["--deny-warnings"], &each(&program, kinds));
+        assert!(said.starts_with("exit code: 0"), "{said}");
+        assert_eq!(said.matches(": 0.000, ").count(), kinds.split(' ').count(), "{said}");
+    }
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_course_project_that_counts_while_it_waits_repeats() {
+    let script = format!(
+        "run \"{} counting_server.py {{id}} 3\" network=localhost\ncluster servers=3\ns1: a\nwait 1s\nkill s3\npause s1\n\
+         s2: b\nwait 3s\nresume s1\nwait 1s\nrestart s3\ns3: c\nwait 1s\n",
+        python_interpreter()
+    );
+    assert_eq!(whole_seconds(&repeated(&script)), ["s1: decided a", "s2: decided b", "s3: decided c"]);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
+    let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
+    let kinds = "doubling tenfold long syscall date cpu_time reads timers";
+    let printed = repeated(&each(&program, kinds));
+    assert_eq!(printed.lines().count(), kinds.split(' ').count(), "{printed}");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn cycles_are_told_from_computations_in_a_process_of_any_size() {
+    let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
+    assert_eq!(repeated(&each(&program, "large")), "large: 0.000\n");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
+    let said = run(&["--step-limit", "10"], &each(&python_counting(), "endless_search"));
     let (printed, warnings) = said.split_once("stderr:\n").unwrap();
-    assert_eq!(whole_seconds(printed), ["exit code: 0", "stdout:", "counter: 5"]);
-    let line = include_str!("spin/loops.py").lines().position(|line| line.contains("rounds += 1")).unwrap() + 1;
+    assert_eq!(whole_seconds(printed), ["exit code: 0", "stdout:", "endless_search: 1"]);
+    let line = include_str!("spin/counting.py").lines().position(|line| line.contains("48_271")).unwrap() + 1;
     let expected = format!(
         "warning: standard input: this run may not repeat: s1 was preempted in real time, in a loop that never blocks, \
-         at loops.py:{line} in counter; make the loop block or sleep\n"
+         at counting.py:{line} in endless_search; make the loop block or sleep\n"
     );
     assert_eq!(warnings, expected);
 }
@@ -179,10 +247,10 @@ fn a_loop_without_a_cycle_is_preempted_with_one_warning() {
 #[ignore = "slow"]
 fn a_command_that_never_leaves_its_loop_times_out() {
     let (_directory, program) = build_c();
-    for (kind, is_preempted) in [("flag", false), ("counter", true)] {
+    for (kind, is_preempted) in [("flag", false), ("counter", false), ("search", true)] {
         let said = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
         assert!(said.starts_with("exit code: 1\n") && said.contains("within 2"), "{said}");
-        assert_eq!(said.contains("never blocks, in count_until_done of loops;"), is_preempted, "{said}");
+        assert_eq!(said.contains("never blocks, in search_until_done of loops;"), is_preempted, "{said}");
     }
 }
 

@@ -35,6 +35,10 @@ static void count_signal(int number) { signals += number != 0; }
 
 __attribute__((noinline)) static void count_until_done(void) { while (!done) in_memory++; }
 
+__attribute__((noinline)) static void search_until_done(void) {
+  for (unsigned long bits = 1; !done && bits != 5;) bits ^= bits << 7, bits ^= bits >> 9;
+}
+
 static void *finish(void *unused) {
   KIND("ping_pong") play(1);
   for (int second = 0; second < 5; second++) sleep(1);
@@ -83,6 +87,7 @@ int main(int count, char **arguments) {
   KIND("shared") wait_for_child();
   KIND("job_control") control_child();
   KIND("counter") count_until_done(), in_memory = 0;
+  KIND("search") search_until_done();
   // The general-purpose registers recur in these, although they compute.
   KIND("compute_in_memory") {
     in_memory = 200000000;

@@ -14,6 +14,8 @@ func main() {
 	var done int32
 	var lock sync.Mutex
 	channel, start := make(chan int32, 1), time.Now()
+	closed := make(chan int)
+	close(closed)
 	go func() {
 		time.Sleep(time.Second)
 		runtime.GC()
@@ -28,6 +30,11 @@ func main() {
 			lock.Lock()
 			seen = atomic.LoadInt32(&done)
 			lock.Unlock()
+		case 'c':
+			select {
+			case seen = <-channel:
+			case <-closed:
+			}
 		case 's':
 			select {
 			case seen = <-channel:

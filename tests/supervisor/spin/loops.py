@@ -106,12 +106,6 @@ def short_waits():
         threading.Event().wait(0.005)
 
 
-def counter():
-    """Has no cycle."""
-    rounds = 0
-    while not done: rounds += 1  # fmt: skip
-
-
 def compute():
     for _ in range(10_000_000):
         pass
