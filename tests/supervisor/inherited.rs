@@ -8,9 +8,13 @@ use crate::supervisor::setup::{directory_with, output_of};
 #[test]
 fn a_program_and_a_command_inherit_the_same() {
     let directory = directory_with(&["cc"], "inherited.c");
-    let start = "run \"./program /tmp/inherited\" network=ip env=A=1\ncluster servers=1\n";
-    let [program, command] = ["cat /tmp/inherited", "./program"]
-        .map(|command| output_of(directory.path(), &format!("{start}exec s1 \"{command}\"\n")));
+    let script = r#"run "./program /tmp/inherited" network=ip env=A=1
+cluster servers=1
+exec s1 "cat /tmp/inherited"
+exec s1 "./program"
+"#;
+    let output = output_of(directory.path(), script);
+    let (program, command) = output.split_at(output.len() / 2);
     assert!(program.starts_with("fd 0\nfd 1\nfd 2\ncapabilities"), "{program}");
     assert_eq!(program, command);
 }
