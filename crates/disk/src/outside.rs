@@ -171,7 +171,7 @@ impl OutsideFiles {
     pub fn note_sync(&mut self, target: SyncTarget, model: DiskModel) {
         match target {
             SyncTarget::File(file) | SyncTarget::FileRange { file, .. } | SyncTarget::MappedRange { file, .. } => {
-                _ = self.unsynced_data.remove(&file)
+                self.unsynced_data.remove(&file);
             }
             SyncTarget::Directory(synced) => self.unsynced_names.retain(|_, directory| *directory != synced),
             SyncTarget::Everything => self.unsynced_data.clear(),

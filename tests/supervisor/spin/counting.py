@@ -79,7 +79,7 @@ def mining():
 def endless_search():
     """The loop is one line, because the warning names the line at which real time has stopped it."""
     state = 1
-    while not acks and state != 0: state = state * 48_271 % 2_147_483_647  # noqa: E701  # fmt: skip
+    while not acks and state != 0: state = state * 48_271 % 2_147_483_647  # fmt: skip
 
 
 def vote():
