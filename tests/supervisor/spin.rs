@@ -190,7 +190,7 @@ fn long_computations_take_no_time_and_are_not_taken_for_waits() {
     let (_directory, program) = build("cc -O2 -pthread -o", "counting.c");
     for (program, kinds) in [
         (program, "bound unsigned nested quotient search recursion limit"),
-        (python_counting(), "bound counted mining"),
+        (python_counting(), "bound masked counted mining"),
     ] {
         let said = run(&["--deny-warnings"], &each(&program, kinds));
         assert!(said.starts_with("exit code: 0"), "{said}");
@@ -214,7 +214,7 @@ fn a_course_project_that_counts_while_it_waits_repeats() {
 #[test]
 fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
     let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
-    let kinds = "doubling tenfold long syscall date cpu_time reads timers";
+    let kinds = "doubling tenfold long syscall date cpu_time reads benchmark timers";
     let printed = repeated(&each(&program, kinds));
     assert_eq!(printed.lines().count(), kinds.split(' ').count(), "{printed}");
 }

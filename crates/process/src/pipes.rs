@@ -78,7 +78,7 @@ pub struct NodePipes {
     pub is_debugged: bool,
     /// Whether [`NodePipes::close`] has killed the process.
     is_ended: bool,
-    /// Whether only a supervisor writes to the pipe. It writes nothing unasked, and the pipe ends with it, so the master
+    /// Whether only a supervisor writes to the pipe. It writes only responses, and the pipe ends with it, so the master
     /// need not poll.
     pub is_supervisor: bool,
     /// Present from `init` until a program under test has answered it.

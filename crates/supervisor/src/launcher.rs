@@ -104,6 +104,8 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     splitbrain_sys::close_other_fds_on_exec()?;
     splitbrain_sys::reset_signal_actions();
     SigSet::empty().thread_set_mask()?;
+    // The resident pages decide how `spin/` compares memory. This fails only on a kernel without huge pages.
+    let _ = nix::sys::prctl::set_thp_disable(true);
     Limits::default().apply_to_this_process()?;
     keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
     if profile.has_network {

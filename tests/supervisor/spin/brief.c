@@ -33,7 +33,7 @@ static long date(void) {
 static long cpu_time(void) { return clock() * 1000; }
 
 static void calibrate(long (*now)(void), long factor, long goal) {
-  for (long work = 16; work < 1 << 28; work *= factor) {
+  for (long work = 16; work < 1 << 30; work *= factor) {
     long start = now();
     for (volatile long i = 0; i < work; i++) {}
     if (now() - start > goal) return;
@@ -80,6 +80,7 @@ int main(int count, char **arguments) {
   KIND("date") calibrate(date, 4, 1000);
   KIND("cpu_time") calibrate(cpu_time, 2, 1000);
   KIND("reads") for (long read = 1; read < 500; read++) if (monotonic() != start + read) return 1;
+  KIND("benchmark") for (volatile long size = 16; size <= 1 << 22; size *= 2) if (monotonic() - start > 1000) return 1;
   KIND("timers") await_timers();
   KIND("large") spin_with_large_heap();
   printf("%s: %.3f\n", arguments[count - 1], (monotonic() - start) / 1e9);

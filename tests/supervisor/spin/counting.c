@@ -61,7 +61,7 @@ int main(int count, char **arguments) {
   KIND("bound") for (; !done && local < 2000000000; local++) KEEP(local);
   KIND("unsigned") for (unsigned i = 0; i != 3000000000; i++) KEEP(i);
   KIND("nested") for (long i = 0; i < 200000000; i++) for (int j = 0; j < 10; j++) KEEP(j);
-  KIND("quotient") for (; local >> 24 < 120; local++) KEEP(local);
+  KIND("quotient") for (; local / 1000000000 < 2; local++) KEEP(local);
   KIND("search") while (!done && (local = scramble(local)) % 600000000) {}
   KIND("recursion") local = fibonacci(41);
   KIND("limit") while (sum < 4e8) sum += 0.5;

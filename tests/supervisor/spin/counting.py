@@ -64,6 +64,13 @@ def bound():
     return rounds
 
 
+def masked():
+    rounds = 0
+    while not rounds & 1 << 24:
+        rounds += 1
+    return rounds
+
+
 def counted():
     for _ in range(60_000_000):
         pass

@@ -14,7 +14,7 @@ func main() {
 	var done int32
 	var lock sync.Mutex
 	channel, start := make(chan int32, 1), time.Now()
-	closed := make(chan int)
+	closed, silent := make(chan int), make(chan int)
 	close(closed)
 	go func() {
 		time.Sleep(time.Second)
@@ -34,6 +34,8 @@ func main() {
 			select {
 			case seen = <-channel:
 			case <-closed:
+			case <-closed:
+			case <-silent:
 			}
 		case 's':
 			select {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// An instruction that each round of a loop executes. It is the same in every run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct LoopPlace {
+pub struct LoopLocation {
     /// The name of the mapped file, without its directory. `None` for code from a JIT compiler.
     pub file: Option<String>,
     /// The offset in that file, or else the address.
@@ -22,7 +22,7 @@ pub struct LoopPlace {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundLoop {
     /// Where it needs a breakpoint.
-    pub place: LoopPlace,
+    pub place: LoopLocation,
     /// Where it is for a user, as in `at server.py:12 in main`. The line may differ between runs.
     pub description: Option<String>,
 }
@@ -31,7 +31,7 @@ pub struct FoundLoop {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownLoop {
     /// Where it needs a breakpoint.
-    pub place: LoopPlace,
+    pub place: LoopLocation,
     /// The first step with the breakpoint. The steps before it must stay as they were. What a program does before
     /// its first line belongs to step 1.
     pub from_step: u64,

@@ -5,6 +5,7 @@ use std::fs;
 use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 
 use crate::abi::Address;
+use crate::code::file::CodeFile;
 use crate::ids::Pid;
 use crate::maps::{Mapping, code_mappings, mapping_at};
 
@@ -42,7 +43,7 @@ fn name_at(file: &str, offset: u64) -> Option<String> {
     let function = functions
         .filter(|symbol| (symbol.address()..symbol.address() + symbol.size()).contains(&address))
         .min_by_key(|symbol| symbol.size())?;
-    Some(function.name().ok()?.to_owned())
+    Some(CodeFile::readable(function.name().ok()?))
 }
 
 /// Returns the file offset of an exported function.

@@ -30,8 +30,10 @@ const READS_PER_SAMPLE: u64 = 12;
 const MAX_SAMPLES_IN_A_ROW: u64 = 32;
 /// Backoffs double too, but stop below this.
 const MIN_WORK: u32 = 1 << 18;
-/// The pauses grow fourfold with the work, from a millisecond to about a minute.
-const MAX_GROWTHS: u32 = 8;
+/// Benchmarks also time growing sizes, but end by themselves. Up to this amount they still take no time.
+const MAX_FREE_WORK: u32 = 1 << 22;
+/// The pauses grow fourfold with the work, from a millisecond to a second.
+const MAX_GROWTHS: u32 = 5;
 /// A calibration is mostly repeated, so the pauses continue for so many reads, if these come from nearby frames.
 const READS_AFTER_GROWTH: u32 = 64;
 const MAX_STACK_DISTANCE: u64 = 256;
@@ -67,11 +69,12 @@ impl WorkSamples {
             amount: sample[index],
             stack,
             growths: 0,
+            is_excessive: sample[index] > MAX_FREE_WORK,
             has_just_grown: true,
             reads_left: READS_AFTER_GROWTH,
         });
         self.last_samples = [second, sample];
-        self.work.is_some().then_some(MILLISECOND)
+        self.work.as_ref()?.is_excessive.then_some(MILLISECOND)
     }
 }
 
@@ -84,13 +87,15 @@ impl GrowingWork {
         if stack == self.stack {
             let amount = *sample.get(self.index)?;
             // A long pause covers one round. What the thread does after the loop must not get any.
-            (self.growths, self.has_just_grown) = match amount > std::mem::replace(&mut self.amount, amount) {
-                true => ((self.growths + 1).min(MAX_GROWTHS), true),
-                false if self.has_just_grown => (self.growths, false),
-                false => (0, false),
-            };
+            (self.growths, self.has_just_grown) =
+                match amount / 2 >= std::mem::replace(&mut self.amount, amount).max(MIN_WORK) {
+                    true => ((self.growths + u32::from(self.is_excessive)).min(MAX_GROWTHS), true),
+                    false if self.has_just_grown => (self.growths, false),
+                    false => (0, false),
+                };
+            self.is_excessive |= self.has_just_grown && amount > MAX_FREE_WORK;
         }
-        Some(MILLISECOND << (2 * self.growths))
+        self.is_excessive.then_some(MILLISECOND << (2 * self.growths))
     }
 }
 
@@ -142,7 +147,8 @@ impl Supervisor {
         process.spin.calibration.add(stack, sample).map(|pause| self.clock.deadline_in(pause))
     }
 
-    /// Notes a syscall. Any but a read of a clock ends the loop.
+    /// Notes a syscall. Any but a read of a clock makes the samples start anew. Pauses continue, because a
+    /// JIT compiler may run between two calibrations.
     pub(super) fn end_calibration(&mut self, tid: Tid, number: i64) {
         let process = self.tasks.process_of_mut(tid);
         let calibration = &mut process.spin.calibration;
@@ -155,6 +161,7 @@ impl Supervisor {
             return;
         }
         (calibration.samples_in_a_row, calibration.reads_by_syscall, calibration.last_samples) = Default::default();
+        calibration.work.take_if(|work| !work.is_excessive);
         if had_given_up {
             process.load_vdso_reads();
             process.schedule_sample();
@@ -173,12 +180,14 @@ mod tests {
 
     #[test]
     fn pauses_grow_until_the_work_starts_anew() {
-        assert_eq!(pauses_ms(&[100, 10_000, 1_000_000, 1_000_000, 10_000_000, 10, 10]), [0, 0, 1, 1, 4, 4, 1]);
+        let amounts = [100, 10_000, 1_000_000, 1_000_000, 10_000_000, 10_000_000, 100_000_000, 10, 10];
+        assert_eq!(pauses_ms(&amounts), [0, 0, 0, 0, 1, 1, 4, 4, 1]);
     }
 
     #[test]
     fn small_constant_linear_and_irregular_amounts_cause_no_pause() {
-        for amounts in [[4, 64, 1_024], [1 << 20; 3], [1 << 20, 2 << 20, 3 << 20], [100, 10_000, 1_000_001], [0; 3]] {
+        for amounts in [[4, 64, 1_024], [1 << 24; 3], [1 << 24, 2 << 24, 3 << 24], [1_000, 100_000, 10_000_001], [0; 3]]
+        {
             assert_eq!(pauses_ms(&amounts), [0; 3]);
         }
     }

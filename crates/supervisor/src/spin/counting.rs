@@ -10,7 +10,7 @@ use std::rc::Rc;
 
 use nix::libc;
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::wire::loops::LoopPlace;
+use splitbrain_core::wire::loops::LoopLocation;
 
 use crate::abi::Address;
 use crate::ids::{Pid, Tid};
@@ -202,7 +202,9 @@ impl Supervisor {
             }
             match classify(&window) {
                 LoopKind::Waits(wait) if is_long_enough(&window) => return Ok((wait, window)),
-                LoopKind::Waits(_) => max_window = MAX_WINDOW,
+                LoopKind::Waits(_) | LoopKind::HasLongLaps => {
+                    max_window = max_window.max(2 * window.len()).min(MAX_WINDOW)
+                }
                 LoopKind::Unclear => {}
                 LoopKind::Computes => break,
             }
@@ -211,18 +213,11 @@ impl Supervisor {
     }
 
     fn stepper(&self, tid: Tid) -> nix::Result<Stepper> {
-        Stepper::new(tid, self.tasks[tid].spin.site.map(|site| site.address), self.is_cpython(tid))
-    }
-
-    pub(super) fn is_cpython(&self, tid: Tid) -> bool {
-        *self.tasks.process_of(tid).spin.is_cpython.get_or_init(|| {
-            let executable = std::fs::read_link(format!("/proc/{tid}/exe")).unwrap_or_default();
-            executable.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"python"))
-        })
+        Stepper::new(tid, self.tasks[tid].spin.site.map(|site| site.address), self.runtime_of(tid).clone())
     }
 }
 
-fn addresses_of(pid: Pid, place: &LoopPlace) -> Vec<Address> {
+fn addresses_of(pid: Pid, place: &LoopLocation) -> Vec<Address> {
     let Some(name) = &place.file else { return vec![place.offset] };
     let mut addresses = Vec::new();
     for mapping in code_mappings(pid).iter().filter(|it| it.file_name() == Some(name)) {

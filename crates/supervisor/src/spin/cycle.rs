@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::abi::{Address, PAGE_BYTES};
 use crate::spin::probe::{CpuState, Probe, ProbeEnd};
 use crate::spin::snapshot::MemorySnapshot;
+use crate::spin::state::LoopRuntime;
 use crate::spin::stepping::Stepper;
 
 /// How often memory is compared before a probe gives up.
@@ -69,7 +70,7 @@ impl Probe<'_> {
         let Some(mut pages) = self.touched_pages.clone() else { return Ok(false) };
         let (tid, known) = (self.tid, pages.len());
         self.without_breakpoint(|supervisor, site| {
-            let mut stepper = Stepper::new(tid, site, false)?;
+            let mut stepper = Stepper::new(tid, site, LoopRuntime::Other)?;
             let start = stepper.next_address();
             for _ in 0..MAX_LAP_STEPS {
                 let instruction = stepper.step(supervisor)?;

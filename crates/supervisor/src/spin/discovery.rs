@@ -1,20 +1,21 @@
 //! Finds a loop that waits but has no cycle, and tells the master its place.
 //!
-//! Real time decides when a thread is examined. A loop that waits never ends, so it is found in every run, and an
-//! examination of any other changes nothing.
+//! Real time decides when a thread is examined. A loop that waits never ends, so it is found in every run. An
+//! examination of any other changes nothing, unless `waiting.rs` mistakes it for a wait.
 
 use std::io;
 use std::time::Duration;
 
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::wire::loops::{FoundLoop, KnownLoop, LoopPlace};
+use splitbrain_core::wire::loops::{FoundLoop, KnownLoop, LoopLocation};
 use splitbrain_sys::thread_cpu_time;
 
 use crate::abi::Address;
 use crate::ids::Tid;
-use crate::maps::mapping_at;
+use crate::maps::{Mapping, mapping_at, shared_mappings_in};
 use crate::spin::pacing::hits_per_probe;
 use crate::spin::probe::{Probe, ProbeEnd};
+use crate::spin::state::LoopRuntime;
 use crate::spin::waiting::{ExecutedInstruction, MAX_WINDOW, SHORT_WINDOW, WaitLoop, anchor_of};
 use crate::state::Supervisor;
 use crate::tracing::Sequel;
@@ -53,7 +54,16 @@ impl LoopSearch {
 impl Supervisor {
     pub(super) fn is_examination_due(&self, tid: Tid, search: &LoopSearch) -> bool {
         let due = search.next_examination.max(self.tasks.process_of(tid).spin.next_examination);
-        self.user_time_of(tid) >= due && !self.is_only_thread()
+        self.user_time_of(tid) >= due && self.may_wait(tid)
+    }
+
+    /// Returns whether a timer, or another thread that shares its memory, could end the loop of a thread.
+    fn may_wait(&self, tid: Tid) -> bool {
+        let is_writable = |mapping: &Mapping| mapping.access.contains('w');
+        self.tasks.process_of(tid).threads.len() > 1
+            || self.timers.next().is_some()
+            || !self.cpu_timers.is_empty()
+            || self.tasks.tids().len() > 1 && shared_mappings_in(tid.as_pid(), 0..Address::MAX).iter().any(is_writable)
     }
 
     /// Examines an interrupted thread.
@@ -83,7 +93,9 @@ impl Supervisor {
             search.next_examination = Duration::MAX;
             return Ok(Sequel::Resume);
         }
-        if confirmations < if may_be_cycle && self.is_cpython(tid) { CONFIRMATIONS_IN_CPYTHON } else { 1 } {
+        if confirmations
+            < if may_be_cycle && *self.runtime_of(tid) == LoopRuntime::Cpython { CONFIRMATIONS_IN_CPYTHON } else { 1 }
+        {
             search.suspect = Some(Suspect { wait, anchor, confirmations });
             search.next_examination = self.user_time_of(tid) + CONFIRMATION_AFTER;
             return Ok(Sequel::Resume);
@@ -120,9 +132,9 @@ impl Supervisor {
         Ok(Sequel::EndTurn)
     }
 
-    fn place_at(&self, tid: Tid, address: Address) -> LoopPlace {
+    fn place_at(&self, tid: Tid, address: Address) -> LoopLocation {
         let has_threads = self.tasks.process_of(tid).threads.len() > 1;
-        let mut place = LoopPlace { file: None, offset: address, code: Default::default(), has_threads };
+        let mut place = LoopLocation { file: None, offset: address, code: Default::default(), has_threads };
         let code = self.read_without_breakpoints(tid, address, place.code.len());
         place.code[..code.len()].copy_from_slice(&code);
         if let Some(mapping) = mapping_at(self.tasks[tid].pid, address)

@@ -35,7 +35,7 @@
 //! | `stepping.rs`, `waiting.rs` | observe what a loop compares, and decide whether it waits |
 //! | `discovery.rs`, `counting.rs` | find a loop without a cycle, and pause it in the next attempt |
 //! | `calibration.rs` | lets time pass in a loop that times ever more work |
-//! | `runtimes.rs` | the options with which the loops of Java and Node.js are cycles |
+//! | `runtimes.rs` | recognizes CPython and Go; the options with which the loops of Java and Node.js are cycles |
 //! | `syscall_loops.rs`, `event_loops.rs` | pace the loops that repeat a syscall without progress |
 //! | `backtrace.rs` | says where a loop is |
 //!

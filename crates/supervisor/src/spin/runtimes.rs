@@ -1,4 +1,4 @@
-//! Starts Java and Node.js with the option that makes their waiting loops cycles.
+//! Recognizes runtimes, and starts Java and Node.js with the option that makes their waiting loops cycles.
 //!
 //! Both count the rounds of a loop until another thread has compiled it, and that thread gets no turn.
 //! With the option they wait for the compiler. It is an argument, because the JVM announces options
@@ -10,8 +10,11 @@
 use nix::libc;
 
 use crate::abi::{Address, NULL, Plain as _, encode_all};
+use crate::code::file::CodeFiles;
 use crate::ids::Tid;
+use crate::maps::code_mappings;
 use crate::registers::Registers;
+use crate::spin::state::LoopRuntime;
 use crate::state::Supervisor;
 
 /// So many pointers fit into the scratch area, with the option.
@@ -27,7 +30,27 @@ fn option_for(path: &[u8]) -> Option<&'static str> {
     }
 }
 
+fn go_runtime(tid: Tid) -> Option<LoopRuntime> {
+    code_mappings(tid.as_pid()).iter().find_map(|mapping| {
+        let file = CodeFiles::default().of(mapping)?;
+        let select = &file.functions.iter().find(|it| it.symbol.as_deref() == Some("runtime.selectgo"))?.addresses;
+        let start = file.mapped_address(select.start, mapping)?;
+        Some(LoopRuntime::Go { select: start..start + (select.end - select.start) })
+    })
+}
+
+fn python_runtime(tid: Tid) -> Option<LoopRuntime> {
+    let executable = std::fs::read_link(format!("/proc/{tid}/exe")).ok()?;
+    executable.file_name()?.as_encoded_bytes().starts_with(b"python").then_some(LoopRuntime::Cpython)
+}
+
 impl Supervisor {
+    pub(super) fn runtime_of(&self, tid: Tid) -> &LoopRuntime {
+        let process = self.tasks.process_of(tid);
+        let recognize = if process.is_go { go_runtime } else { python_runtime };
+        process.spin.runtime.get_or_init(|| recognize(tid).unwrap_or(LoopRuntime::Other))
+    }
+
     /// Returns an `execve` of the program at `path` with the option as its first argument, if that needs one.
     pub fn with_runtime_option(&self, tid: Tid, syscall: &Registers, path: &[u8]) -> Option<Registers> {
         if !self.is_on_localhost() || syscall.number() != libc::SYS_execve {

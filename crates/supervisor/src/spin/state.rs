@@ -4,6 +4,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -64,7 +65,18 @@ pub struct ProcessSpin {
     pub was_preempted: bool,
     pub counting: LoopCounting,
     pub calibration: WorkSamples,
-    pub is_cpython: OnceCell<bool>,
+    pub runtime: OnceCell<LoopRuntime>,
+}
+
+/// A runtime that does something in each round which says nothing about the program's loop.
+#[derive(Clone, PartialEq, Eq)]
+pub enum LoopRuntime {
+    Cpython,
+    /// `select` shuffles its cases in this code, so no window has all its paths.
+    Go {
+        select: Range<Address>,
+    },
+    Other,
 }
 
 /// The known loops in an address space.
@@ -121,6 +133,8 @@ pub struct GrowingWork {
     pub stack: Address,
     /// How often in a row the amount has grown in spite of the pauses.
     pub growths: u32,
+    /// Whether the amount has become large enough for pauses.
+    pub is_excessive: bool,
     pub has_just_grown: bool,
     pub reads_left: u32,
 }

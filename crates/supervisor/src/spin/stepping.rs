@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::Range;
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register, RflagsBits};
 use splitbrain_sys::ptrace::vector_registers;
@@ -13,6 +14,7 @@ use crate::ids::Tid;
 use crate::memory::AddressSpace;
 use crate::registers::Registers;
 use crate::spin::probe::ProbeEnd;
+use crate::spin::state::LoopRuntime;
 use crate::spin::waiting::{CodePosition, ExecutedInstruction, Margin};
 use crate::state::Supervisor;
 use crate::tracing::{Signal, TraceEvent, Until, WaitStatus};
@@ -32,6 +34,8 @@ pub struct Stepper {
     code: BTreeMap<Address, Instruction>,
     /// What has set the flags, unless that is ignored.
     compared: Option<Operands>,
+    /// The code whose instructions all look alike.
+    ignored: Range<Address>,
     /// In CPython, the registers with a unit of bytecode, which may be a counter of `cpython.rs`.
     bytecode_registers: Option<BTreeSet<Register>>,
 }
@@ -44,9 +48,11 @@ struct Operands {
 }
 
 impl Stepper {
-    pub fn new(tid: Tid, site: Option<Address>, is_cpython: bool) -> nix::Result<Self> {
-        let (registers, bytecode_registers) = (Registers::of(tid)?, is_cpython.then(BTreeSet::new));
-        Ok(Self { tid, registers, site, code: BTreeMap::new(), compared: None, bytecode_registers })
+    pub fn new(tid: Tid, site: Option<Address>, runtime: LoopRuntime) -> nix::Result<Self> {
+        let (registers, bytecode_registers) =
+            (Registers::of(tid)?, (runtime == LoopRuntime::Cpython).then(BTreeSet::new));
+        let ignored = if let LoopRuntime::Go { select } = runtime { select } else { 0..0 };
+        Ok(Self { tid, registers, site, code: BTreeMap::new(), compared: None, ignored, bytecode_registers })
     }
 
     pub fn next_address(&self) -> Address {
@@ -67,6 +73,7 @@ impl Stepper {
         let accessed = self.accessed_addresses(&instruction);
         let margin = self.compared.and_then(|operands| operands.margin(instruction.rflags_read()));
         let inputs = self.compared_inputs(&instruction, memory, accessed[0]);
+        let reduction = self.reduction(&instruction, memory, accessed[0]);
         supervisor.execute_instruction(self.tid)?;
         self.registers = Registers::of(self.tid)?;
         let is_bookkeeping = self.follow_bookkeeping(&instruction);
@@ -78,11 +85,15 @@ impl Stepper {
                 None => Some(self.result(&instruction, memory, accessed[0])?),
             };
         }
+        if self.ignored.contains(&position.address) {
+            return Ok(ExecutedInstruction::default());
+        }
         let reads_bytecode = is_bookkeeping && instruction.mnemonic() == Mnemonic::Movzx;
         Ok(ExecutedInstruction {
             position,
             accessed,
             margin,
+            reduction,
             bytecode: if reads_bytecode { accessed[0] } else { None },
         })
     }
@@ -111,6 +122,28 @@ impl Stepper {
             _ => return None,
         };
         Some(Operands { left, right, bits: operand_bits(instruction) })
+    }
+
+    /// Returns the input and the result of a mask, a shift or a division. Tests of tags, signs and carries are left out.
+    fn reduction(&self, instruction: &Instruction, memory: &AddressSpace, at: Option<Address>) -> Option<[u64; 2]> {
+        const MAX_TAG: u64 = 7;
+        let (bits, rax) = (operand_bits(instruction), self.registers.0.rax);
+        let operand = |index| Some(self.operand(instruction, index, memory, at)? & u64::MAX >> (u64::BITS - bits));
+        let shifted = |value: u64, count: u64| {
+            let count = count as u32 % bits.max(u32::BITS);
+            let is_carry = self.bytecode_registers.is_some() && count == MAX_PYTHON_DIGIT.count_ones();
+            (count != bits - 1 && !is_carry).then_some([value, value >> count])
+        };
+        match instruction.mnemonic() {
+            Mnemonic::And | Mnemonic::Test => {
+                let (left, right) = (operand(0)?, operand(1)?);
+                (left.min(right) > MAX_TAG).then_some([left.wrapping_add(right), left & right])
+            }
+            Mnemonic::Shr | Mnemonic::Sar | Mnemonic::Bt => shifted(operand(0)?, operand(1)?),
+            Mnemonic::Shrx | Mnemonic::Sarx => shifted(operand(1)?, operand(2)?),
+            Mnemonic::Div | Mnemonic::Idiv => Some([rax, rax.checked_div(operand(0)?)?]),
+            _ => None,
+        }
     }
 
     /// Other instructions compare their result with zero. Floats and vectors only show whether they recur.

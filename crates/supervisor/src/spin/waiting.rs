@@ -27,7 +27,7 @@ const MIN_COUNTER_VALUES: usize = 8;
 const MIN_ANCHOR_HITS: usize = 24;
 
 /// An instruction in one frame. The stack pointer tells the levels of a recursion apart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CodePosition {
     pub stack: Address,
     pub address: Address,
@@ -41,13 +41,15 @@ pub struct Margin {
     pub modulus: Option<i128>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct ExecutedInstruction {
     pub position: CodePosition,
     /// The addresses of its operands in memory.
     pub accessed: [Option<Address>; 2],
     /// The comparison on which it depends.
     pub margin: Option<Margin>,
+    /// Its input and its result, if it drops the low bits of a number, as a mask, a shift or a division does.
+    pub reduction: Option<[u64; 2]>,
     /// The address of the bytecode that it reads, in CPython.
     pub bytecode: Option<Address>,
 }
@@ -73,6 +75,8 @@ impl ExecutedInstruction {
 pub enum LoopKind {
     Waits(WaitLoop),
     Computes,
+    /// Its laps are regular, but too few to show a counter.
+    HasLongLaps,
     /// A longer window may tell.
     Unclear,
 }
@@ -106,9 +110,12 @@ struct Trend {
 }
 
 pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
+    if hides_counter(window) {
+        return LoopKind::Computes;
+    }
     let (mut found, mut changing) = (WaitLoop::default(), BTreeMap::<_, Vec<_>>::new());
     for ((source, value), seen) in occurrences(window, ExecutedInstruction::values) {
-        if seen.last - seen.first >= window.len() / 4 {
+        if seen.recurs_in(window) {
             found.recurring.insert((source, value));
         } else {
             changing.entry(source).or_default().push((seen.first, value));
@@ -134,9 +141,35 @@ pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
         }
         found.counters.insert(source);
     }
-    found.lap_steps = occurrences(window, |it| [it.position]).values().map(|it| it.longest_gap).max().unwrap_or(0);
+    let positions = occurrences(window, |it| [it.position]);
+    found.lap_steps = positions.values().map(|it| it.longest_gap).max().unwrap_or(0);
     found.bytecode = window.iter().filter_map(|it| it.bytecode).collect();
-    if is_unclear { LoopKind::Unclear } else { LoopKind::Waits(found) }
+    match positions.values().map(|it| it.count).min() {
+        _ if !is_unclear => LoopKind::Waits(found),
+        Some(2..=MIN_COUNTER_VALUES) => LoopKind::HasLongLaps,
+        _ => LoopKind::Unclear,
+    }
+}
+
+/// Returns whether an instruction turns a counter into a constant, as `n >> 26` does. That changes after the window.
+fn hides_counter(window: &[ExecutedInstruction]) -> bool {
+    let mut inputs = BTreeMap::<_, Vec<_>>::new();
+    for ((position, [input, result]), seen) in occurrences(window, |it| Some((it.position, it.reduction?))) {
+        if !seen.recurs_in(window) {
+            inputs.entry(position).or_default().push((seen.first, input, result));
+        }
+    }
+    inputs.into_values().any(|mut uses| {
+        uses.sort_unstable();
+        let is_monotonic = uses.is_sorted_by_key(|it| it.1) || uses.iter().rev().is_sorted_by_key(|it| it.1);
+        uses.len() >= MIN_COUNTER_VALUES && is_monotonic && uses.iter().all(|it| it.2 == uses[0].2)
+    })
+}
+
+impl Occurrences {
+    fn recurs_in(&self, window: &[ExecutedInstruction]) -> bool {
+        self.last - self.first >= window.len() / 4
+    }
 }
 
 fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
@@ -209,7 +242,7 @@ pub fn anchor_of(window: &[ExecutedInstruction]) -> Option<Address> {
         *counts.entry(instruction.position.address).or_default() += 1;
     }
     let most = *counts.values().max()?;
-    let is_long_enough = most >= MIN_ANCHOR_HITS || window.len() == MAX_WINDOW;
+    let is_long_enough = most >= MIN_ANCHOR_HITS && rarest.count > MIN_COUNTER_VALUES || window.len() == MAX_WINDOW;
     // A rare round may take another path.
     let tolerance = most / 16;
     counts.into_iter().find(|(_, count)| is_long_enough && count + tolerance >= most).map(|(address, _)| address)
@@ -224,6 +257,7 @@ mod tests {
             position: CodePosition { stack, address },
             accessed: [None; 2],
             margin: None,
+            reduction: None,
             bytecode: None,
         }
     }
@@ -278,6 +312,16 @@ mod tests {
         for (index, margins) in loops.into_iter().enumerate() {
             assert!(matches!(comparing(None, margins), LoopKind::Unclear), "loop {index}");
         }
+    }
+
+    #[test]
+    fn a_counter_that_a_shift_hides_is_a_computation() {
+        let reducing = |reduce: fn(u64) -> u64| {
+            let step = |count| ExecutedInstruction { reduction: Some([count, reduce(count)]), ..at(0, 1) };
+            classify(&Vec::from_iter((0..1_024).map(step)))
+        };
+        assert!(matches!(reducing(|count| count >> 26), LoopKind::Computes));
+        assert!(matches!(reducing(|count| count % 4), LoopKind::Waits(_)));
     }
 
     #[test]

@@ -229,7 +229,13 @@ impl Supervisor {
     ) -> Result<HostPath, Errno> {
         match self.locate(tid, syscall, arg, link)? {
             PathTarget::Host(path) => {
-                self.before_change(&path.for_supervisor, path.last_link);
+                use libc::{SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2};
+                // After a failed removal, a file at the path would not be the program's.
+                let may_create =
+                    [SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2].contains(&syscall.number());
+                if may_create || path.for_supervisor.symlink_metadata().is_ok() {
+                    self.before_change(&path.for_supervisor, path.last_link);
+                }
                 Ok(path)
             }
             PathTarget::Virtual(_) => Err(Errno::PERM),

@@ -5,12 +5,16 @@
 
 use std::ffi::c_void;
 use std::marker::PhantomData;
+use std::sync::OnceLock;
 
 use nix::libc::{self, PR_TSC_ENABLE, PR_TSC_SIGSEGV, REG_RAX, REG_RCX, REG_RDX, REG_RIP};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
+
+/// Usually that of the standard library, which reports a stack overflow.
+static PREVIOUS_ACTION: OnceLock<nix::Result<SigAction>> = OnceLock::new();
 
 /// While this exists, `rdtsc` traps in the thread that has made it, and a signal handler supplies the result.
 #[derive(Debug)]
@@ -23,8 +27,8 @@ impl TscTrap {
     /// The kernel refuses the handler.
     pub fn set() -> nix::Result<Self> {
         let action = SigAction::new(SigHandler::SigAction(emulate), SaFlags::SA_ONSTACK, SigSet::all());
-        // SAFETY: The handler makes only async-signal-safe calls, and the previous handler is not used.
-        unsafe { sigaction(Signal::SIGSEGV, &action) }?;
+        // SAFETY: The handler makes only async-signal-safe calls, and the previous one is only installed again.
+        (*PREVIOUS_ACTION.get_or_init(|| unsafe { sigaction(Signal::SIGSEGV, &action) }))?;
         SigSet::from(Signal::SIGSEGV).thread_unblock()?;
         set_mode(PR_TSC_SIGSEGV);
         Ok(Self(PhantomData))
@@ -50,7 +54,7 @@ fn set_mode(mode: libc::c_int) {
     unsafe { libc::prctl(libc::PR_SET_TSC, mode) };
 }
 
-extern "C" fn emulate(signal: libc::c_int, info: *mut libc::siginfo_t, context: *mut c_void) {
+extern "C" fn emulate(_: libc::c_int, info: *mut libc::siginfo_t, context: *mut c_void) {
     // SAFETY: With `SA_SIGINFO` the kernel passes a valid `siginfo_t`.
     let is_protection_fault = unsafe { (*info).si_code } == libc::SI_KERNEL;
     // SAFETY: It also passes a valid `ucontext_t`, to which nothing else refers.
@@ -59,8 +63,10 @@ extern "C" fn emulate(signal: libc::c_int, info: *mut libc::siginfo_t, context: 
     // SAFETY: The CPU has fetched the instruction, and a byte is read only if those before it say that it follows.
     let is_at = |opcode: &[u8]| (0..opcode.len()).all(|at| unsafe { code.wrapping_add(at).read() } == opcode[at]);
     let Some(opcode) = [&RDTSC[..], &RDTSCP].into_iter().find(|opcode| is_protection_fault && is_at(opcode)) else {
-        // SAFETY: No code runs for `SIG_DFL`. The instruction is repeated, and ends the process.
-        unsafe { libc::signal(signal, libc::SIG_DFL) };
+        if let Some(Ok(previous)) = PREVIOUS_ACTION.get() {
+            // SAFETY: The process has had this action before. The instruction is repeated, and faults again.
+            let _ = unsafe { sigaction(Signal::SIGSEGV, previous) };
+        }
         return;
     };
     set_mode(PR_TSC_ENABLE);

@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::wire::loops::{KnownLoop, LoopPlace};
+use splitbrain_core::wire::loops::{KnownLoop, LoopLocation};
 
 /// A loop, and how far the run had come when a node found it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoopDiscovery {
     pub(crate) seed: u64,
     pub(crate) finder: NodeName,
-    pub(crate) place: LoopPlace,
+    pub(crate) place: LoopLocation,
     /// For each node that had started: its latest incarnation, and the first step of that which was not recorded.
     pub(crate) next_steps: BTreeMap<NodeName, (Incarnation, u64)>,
 }

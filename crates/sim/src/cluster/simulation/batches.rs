@@ -31,13 +31,13 @@ impl SimulatedCluster {
         {
             return;
         }
-        for (place, (_, event)) in (1..=MAX_OFFERS).zip(self.queue.events_until(now)) {
+        for (index, (_, event)) in (1..=MAX_OFFERS).zip(self.queue.events_until(now)) {
             if !is_message(event) {
                 break;
             }
             let Some(input) = self.certain_input(event) else { break };
             let node = self.nodes.get_mut(name).expect("it runs");
-            let header = node.clock.show(now, node.steps + 1 + place);
+            let header = node.clock.show(now, node.steps + 1 + index);
             if !node.stepped().is_some_and(|process| process.offer(header, StepInput::Input(input))) {
                 break;
             }
