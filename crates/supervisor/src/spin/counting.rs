@@ -203,7 +203,7 @@ impl Supervisor {
             match classify(&window) {
                 LoopKind::Waits(wait) if is_long_enough(&window) => return Ok((wait, window)),
                 LoopKind::Waits(_) | LoopKind::HasLongLaps => {
-                    max_window = max_window.max(2 * window.len()).min(MAX_WINDOW)
+                    max_window = max_window.max(2 * window.len()).min(MAX_WINDOW);
                 }
                 LoopKind::Unclear => {}
                 LoopKind::Computes => break,
