@@ -82,7 +82,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
         disk: None,
         syscall_log: None,
     };
-    let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} counts-in-init");
+    let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} counts-in-init --one-thread");
     supervisor.args(&SUPERVISOR_COMMAND[1..]).args(["sh", "-c", &program]).env("SPLITBRAIN_TURN_SECONDS", "1");
     let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
     let said = golden(&Run::begin(&mut supervisor, format!("{}{init}\n", encode_config(&config))).end());
