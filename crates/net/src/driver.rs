@@ -123,7 +123,7 @@ impl Stack {
         id: SocketId,
         act: impl FnOnce(&mut TcpConnection, TcpContext<'_>) -> T,
     ) -> Option<T> {
-        let socket = self.sockets.by_id.get_mut(&id)?;
+        let socket = self.sockets.get_mut(id)?;
         let Socket { connection: Some(connection), options, is_read_shut, is_orphan, hop, .. } = socket else {
             return None;
         };

@@ -20,6 +20,7 @@
 //! | `ports.rs`, `routes.rs` | `bind`, which socket gets a packet, and which address sends one |
 //! | `localhost.rs` | the sockets of other nodes, if all share one machine |
 //! | `stream.rs`, `listener.rs` | the calls on TCP sockets |
+//! | `forecast.rs` | what the next reads and writes on a TCP socket will return |
 //! | `tcp/` | the protocol: one connection, without its socket |
 //! | `datagram.rs`, `multicast.rs`, `ancillary.rs` | UDP |
 //! | `options.rs`, `sockopt.rs` | the table of socket options, and the calls that use it |
@@ -31,6 +32,7 @@ mod ancillary;
 mod calls;
 mod datagram;
 mod driver;
+mod forecast;
 mod listener;
 mod localhost;
 mod message;
@@ -51,6 +53,7 @@ mod time;
 mod wire;
 
 pub use calls::{Queue, SocketSummary};
+pub use forecast::Forecast;
 pub use message::{ReadRequest, ReadResult, WriteRequest};
 pub use options::{CORE_BUFFER_BYTES, Direction, OptionValue};
 pub use packet::{Hop, OutgoingPacket};

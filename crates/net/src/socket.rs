@@ -75,6 +75,9 @@ pub struct Socket {
     pub hop: Option<Hop>,
     /// Present if this only stands in for a socket of another node.
     pub owner: Option<Owner>,
+    /// Whether it has a forecast that is not outdated, and the local peer whose forecast depends on it.
+    pub has_forecast: bool,
+    pub forecast_of_peer: Option<SocketId>,
 }
 
 /// The node that really has a socket.
@@ -152,6 +155,8 @@ impl Socket {
             corked: None,
             hop: None,
             owner: None,
+            has_forecast: false,
+            forecast_of_peer: None,
         }
     }
 

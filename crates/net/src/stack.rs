@@ -74,7 +74,9 @@ pub struct Wakeup {
 
 #[derive(Debug, Default)]
 pub struct Sockets {
+    /// A socket is changed only through [`Sockets::get_mut`] or by indexing, which outdates its forecast.
     pub by_id: BTreeMap<SocketId, Socket>,
+    pub outdated: Vec<SocketId>,
     last_id: u64,
 }
 
@@ -128,6 +130,13 @@ impl Sockets {
         self.by_id.insert(SocketId(self.last_id), socket);
         SocketId(self.last_id)
     }
+
+    pub fn get_mut(&mut self, id: SocketId) -> Option<&mut Socket> {
+        let socket = self.by_id.get_mut(&id)?;
+        self.outdated.extend(std::mem::take(&mut socket.has_forecast).then_some(id));
+        self.outdated.extend(socket.forecast_of_peer.take());
+        Some(socket)
+    }
 }
 
 impl Index<SocketId> for Sockets {
@@ -140,6 +149,6 @@ impl Index<SocketId> for Sockets {
 
 impl IndexMut<SocketId> for Sockets {
     fn index_mut(&mut self, id: SocketId) -> &mut Socket {
-        self.by_id.get_mut(&id).expect("the socket is open")
+        self.get_mut(id).expect("the socket is open")
     }
 }

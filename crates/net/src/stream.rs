@@ -129,7 +129,7 @@ impl Stack {
             }
             connection.fail(Errno::CONNRESET, context.now);
         });
-        let Some(socket) = self.sockets.by_id.get_mut(&id) else { return };
+        let Some(socket) = self.sockets.get_mut(id) else { return };
         (socket.connection, socket.reported) = (None, Reported::Unconnected);
         (socket.is_read_shut, socket.is_write_shut) = (false, false);
         socket.forget_peer();

@@ -187,6 +187,11 @@ impl Clock {
         self.pause_after(self.polls.empty_polls)
     }
 
+    /// Returns whether so many more empty polls would cause no pause.
+    pub fn has_free_polls(&self, count: u64) -> bool {
+        self.polls.empty_polls + count <= FREE_POLLS
+    }
+
     /// Counts a `sched_yield`. Returns until when to throttle the thread, if so.
     pub fn count_yield(&mut self) -> Option<Nanoseconds> {
         /// A yield is a much stronger sign of busy-waiting than an empty poll.

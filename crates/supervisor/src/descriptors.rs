@@ -25,7 +25,10 @@ use crate::timers::EventfdId;
 
 /// The known fds of a process.
 #[derive(Default)]
-pub struct DescriptorTable(RefCell<BTreeMap<Fd, Rc<Descriptor>>>);
+pub struct DescriptorTable {
+    entries: RefCell<BTreeMap<Fd, Rc<Descriptor>>>,
+    closures: Cell<u64>,
+}
 
 /// An open fd of a process.
 pub struct Descriptor {
@@ -89,24 +92,30 @@ pub enum FileKind {
 
 impl DescriptorTable {
     pub fn get(&self, fd: Fd) -> Option<Rc<Descriptor>> {
-        self.0.borrow().get(&fd).cloned()
+        self.entries.borrow().get(&fd).cloned()
     }
 
     pub fn insert(&self, descriptor: Rc<Descriptor>) {
-        self.0.borrow_mut().insert(descriptor.fd, descriptor);
+        self.entries.borrow_mut().insert(descriptor.fd, descriptor);
     }
 
     /// Drops the entries of fds that the kernel is about to close. A duplicate would keep the file open.
     pub fn forget(&self, fds: RangeInclusive<Fd>) {
-        let mut entries = self.0.borrow_mut();
+        let mut entries = self.entries.borrow_mut();
         let closed: Vec<_> = entries.range(fds).map(|(fd, _)| *fd).collect();
         for fd in &closed {
             entries.remove(fd);
         }
+        self.closures.set(self.closures.get() + closed.len() as u64);
+    }
+
+    /// Returns how many entries have been dropped.
+    pub fn closures(&self) -> u64 {
+        self.closures.get()
     }
 
     pub fn entries(&self) -> Vec<Rc<Descriptor>> {
-        self.0.borrow().values().cloned().collect()
+        self.entries.borrow().values().cloned().collect()
     }
 }
 

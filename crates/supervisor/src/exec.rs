@@ -18,6 +18,7 @@ use crate::registers::Registers;
 use crate::spin::state::ProcessSpin;
 use crate::stalls::state::Breakpoints;
 use crate::state::Supervisor;
+use crate::syscall_buffer::state::Patches;
 use crate::thread::Thread;
 use crate::timers::{Target, TimerId};
 use crate::tracing::wait_for;
@@ -63,6 +64,7 @@ impl Supervisor {
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
         (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
         process.aio_contexts.clear();
+        process.patches = Patches::default();
         (process.spin, process.breakpoints) = (ProcessSpin::default(), Breakpoints::default());
         // Interval timers survive, and POSIX timers do not.
         process.expired_timers.retain(|(id, _)| *id == TimerId::ITIMER);

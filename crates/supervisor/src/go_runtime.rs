@@ -36,10 +36,14 @@ impl Supervisor {
     /// lets such polls pass. So while sockets have events, that thread has to stop at every syscall. So do other
     /// programs that have inherited the filter.
     pub fn must_see_netpoll(&self, tid: Tid) -> bool {
-        let process = self.tasks.process_of(tid);
-        process.has_go_filter
-            && (!process.is_go || self.is_sysmon(tid))
+        self.may_need_netpoll(tid)
             && self.network.as_ref().is_some_and(|network| network.epolls.is_any_ready(&network.stack))
+    }
+
+    /// Returns whether [`Self::must_see_netpoll`] depends on the sockets.
+    pub fn may_need_netpoll(&self, tid: Tid) -> bool {
+        let process = self.tasks.process_of(tid);
+        process.has_go_filter && (!process.is_go || self.is_sysmon(tid))
     }
 
     /// Go's `sysmon` thread wakes periodically to take the CPU from threads that are busy or blocked in

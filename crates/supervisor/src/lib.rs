@@ -22,6 +22,7 @@
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
+//! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
@@ -100,6 +101,7 @@ mod stalls;
 mod state;
 mod stops;
 mod streams;
+mod syscall_buffer;
 mod syscall_log;
 mod syscalls;
 mod tasks;

@@ -7,6 +7,9 @@ use std::os::unix::fs::FileExt as _;
 use crate::abi::{Address, PAGE_BYTES};
 use crate::ids::Pid;
 
+/// The name of the file that `syscall_buffer/` maps into a process. Neither the program nor a spin proof sees it.
+pub const HIDDEN_FILE: &str = "splitbrain-syscall-buffer";
+
 /// What is mapped at an address.
 pub struct Mapping {
     /// From the address that was looked up to the end of the mapping.
@@ -52,7 +55,8 @@ pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
 /// Returns the mappings that overlap a range, each as of its first address in it.
 pub fn mappings_in(pid: Pid, range: &Range<Address>) -> Vec<Mapping> {
     let maps = fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
-    String::from_utf8_lossy(&maps).lines().filter_map(|line| Mapping::parse(line, range)).collect()
+    let maps = String::from_utf8_lossy(&maps);
+    maps.lines().filter_map(|line| Mapping::parse(line, range).filter(|_| !line.contains(HIDDEN_FILE))).collect()
 }
 
 /// Returns the private, executable mappings of files.

@@ -17,6 +17,7 @@ use crate::machine::limits::Limits;
 use crate::memory::AddressSpace;
 use crate::spin::state::ProcessSpin;
 use crate::stalls::state::Breakpoints;
+use crate::syscall_buffer::state::Patches;
 use crate::time::Nanoseconds;
 use crate::timers::TimerId;
 use crate::tracing::Signal;
@@ -61,6 +62,7 @@ pub struct Process {
     pub vdso_clock: VdsoClock,
     pub spin: ProcessSpin,
     pub breakpoints: Breakpoints,
+    pub patches: Patches,
     pub is_go: bool,
     /// Whether the launcher has started a Go program, whose seccomp filter all descendants keep.
     pub has_go_filter: bool,
@@ -94,6 +96,7 @@ impl Process {
             vdso_clock: VdsoClock::default(),
             spin: ProcessSpin::default(),
             breakpoints: Breakpoints::default(),
+            patches: Patches::default(),
             is_go: false,
             has_go_filter: false,
             expired_timers: VecDeque::new(),
@@ -115,6 +118,7 @@ impl Process {
         self.virtual_cwd.clone_from(&parent.virtual_cwd);
         self.entered_directory.clone_from(&parent.entered_directory);
         self.breakpoints = parent.breakpoints.forked();
+        self.patches = parent.patches.clone();
         self.spin.counting = parent.spin.counting.clone();
     }
 
@@ -196,7 +200,8 @@ fn is_in_status_set(pid: Pid, field: &str, signal: Signal) -> bool {
     set.and_then(|mask| u64::from_str_radix(&mask, 16).ok()).is_some_and(|mask| signal.is_in(mask))
 }
 
-fn proc_field(path: &str, name: &str) -> Option<String> {
+/// Returns the value after `name` in a file in `/proc`.
+pub fn proc_field(path: &str, name: &str) -> Option<String> {
     field_in(&proc_text(path)?, name).map(str::to_owned)
 }
 

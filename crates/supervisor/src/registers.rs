@@ -52,7 +52,6 @@ impl Registers {
         ptrace::getregs(tid.as_pid()).map(Self)
     }
 
-    #[cfg(test)]
     #[rustfmt::skip]
     pub fn zeroed() -> Self {
         Self(user_regs_struct {

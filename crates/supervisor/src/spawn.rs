@@ -35,6 +35,7 @@ use crate::sanitizers::NodeSanitizers;
 use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
+use crate::syscall_buffer::state::NodeBuffering;
 use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
@@ -77,6 +78,7 @@ impl Supervisor {
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
+            buffering: NodeBuffering::default(),
             syscall_log: None,
             terminal: None,
             line_reader: None,

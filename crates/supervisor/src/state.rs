@@ -32,6 +32,7 @@ use crate::spin::state::NodeSpin;
 use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::streams::Streams;
+use crate::syscall_buffer::state::NodeBuffering;
 use crate::syscall_log::state::SyscallLog;
 use crate::tasks::Tasks;
 use crate::terminal::EmulatedTerminal;
@@ -66,6 +67,7 @@ pub struct Supervisor {
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,
     pub streams: Streams,
+    pub buffering: NodeBuffering,
     /// `None` unless the user wants to see the syscalls of this node.
     pub syscall_log: Option<SyscallLog>,
     /// `None` unless the script has asked for a terminal.
@@ -134,6 +136,10 @@ pub struct KernelSignals {
 }
 
 impl KernelSignals {
+    pub fn are_expected(&self) -> bool {
+        self.are_expected
+    }
+
     pub fn expect(&mut self) {
         self.are_expected = true;
     }

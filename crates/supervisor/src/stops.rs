@@ -5,6 +5,7 @@ use std::io;
 use nix::libc;
 use splitbrain_core::base::log_target::SCHEDULER;
 
+use crate::abi::Address;
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
 use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
@@ -116,7 +117,7 @@ impl Supervisor {
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
         if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Deny(_))) {
-            return self.handle_uncounted_isatty(tid, syscall);
+            return Ok(self.note_flag_change(syscall) || self.handle_uncounted_isatty(tid, syscall)?);
         }
         if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
             syscall.returning(result).store(tid)?;
@@ -133,19 +134,24 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
-        self.tasks[tid].last_syscall = syscall.number();
-        self.tasks[tid].last_syscall_address = syscall.rewound().0.rip;
-        self.note_syscall_of_spinner(tid, syscall.number());
-        self.age_refusal(tid, syscall.number());
-        let cost = cost_of(syscall.number());
-        self.count_stop(tid, cost);
-        if cost == FILE_STOP_COST || syscall.number() == libc::SYS_futex {
-            self.end_yield_pauses();
-        }
+        self.note_syscall(tid, syscall.number(), syscall.rewound().0.rip);
         match syscall.number() {
             libc::SYS_exit_group => self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
             libc::SYS_exit => self.exit_thread(tid).map(|()| None),
             _ => self.dispatch(tid, syscall),
+        }
+    }
+
+    /// Counts a syscall that a thread has made at an address, with a stop or in its buffer.
+    pub fn note_syscall(&mut self, tid: Tid, number: i64, address: Address) {
+        let thread = &mut self.tasks[tid];
+        (thread.last_syscall, thread.last_syscall_address) = (number, address);
+        self.note_syscall_of_spinner(tid, number);
+        self.age_refusal(tid, number);
+        let cost = cost_of(number);
+        self.count_stop(tid, cost);
+        if cost == FILE_STOP_COST || number == libc::SYS_futex {
+            self.end_yield_pauses();
         }
     }
 
@@ -167,7 +173,10 @@ impl Supervisor {
         let action = self.translate_autobound(tid, &syscall, action);
         let resume = match self.pace_syscall_loop(tid, &syscall, action) {
             SyscallAction::PassThrough => Resume::Continue,
-            SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),
+            SyscallAction::Return(result) => {
+                self.note_bufferable(tid, &syscall, result);
+                Resume::WithRegisters(syscall.returning(result))
+            }
             SyscallAction::PassAs(rewritten, after) => {
                 rewritten.store(tid)?;
                 Resume::ToUncountedExit(syscall, after)

@@ -1,6 +1,6 @@
 //! All unsafe code of splitbrain, behind a safe API: `fork`, some `ptrace` requests, CPU clocks, `cpuid`, a trap for
-//! `rdtsc`, the removal of IPC objects, and what programs inherit. It leaves out all policy, and every syscall for which
-//! `nix` or `rustix` has a safe wrapper that suffices.
+//! `rdtsc`, shared memory, the hook of the syscall buffer, the removal of IPC objects, and what programs inherit. It
+//! leaves out all policy, and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
 //!
 //! Every function is sound for all arguments, and every unsafe block says why.
 

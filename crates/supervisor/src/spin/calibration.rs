@@ -43,12 +43,17 @@ impl WorkSamples {
     pub fn reads_per_sample(&self, is_go: bool) -> u64 {
         match self.work {
             Some(_) => 1,
-            None if self.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW => u64::MAX,
+            None if self.has_given_up() => u64::MAX,
             None if self.samples < EARLY_SAMPLES => READS_PER_EARLY_SAMPLE,
             // Its scheduler reads the clock so often that samples would cost a tenth of a run.
             None if is_go => u64::MAX,
             None => READS_PER_SAMPLE,
         }
+    }
+
+    /// Returns whether there are no more samples until the next syscall.
+    pub fn has_given_up(&self) -> bool {
+        self.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW
     }
 
     /// Adds a sample. Returns how long the thread pauses, if so.
@@ -155,7 +160,7 @@ impl Supervisor {
         if [libc::SYS_clock_gettime, libc::SYS_gettimeofday, libc::SYS_getrusage].contains(&number) {
             return;
         }
-        let had_given_up = calibration.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW;
+        let had_given_up = calibration.has_given_up();
         // Threads that poll the clock pass the GIL around.
         if had_given_up && number == libc::SYS_futex {
             return;

@@ -32,6 +32,13 @@ pub enum ThreadStop {
     Other(WaitStatus),
 }
 
+/// The attempts to find a loop since a thread's last syscall.
+#[derive(Default)]
+struct Computation {
+    failed_probes: u32,
+    search: Option<Box<LoopSearch>>,
+}
+
 impl Supervisor {
     /// Resumes a thread, and waits for its next stop. Returns `None` if its turn is over.
     pub fn await_stop(&mut self, tid: Tid, resume: &Resume) -> io::Result<Option<ThreadStop>> {
@@ -70,11 +77,11 @@ impl Supervisor {
 
     fn await_stop_or_park(&mut self, tid: Tid, first: Resumption) -> io::Result<Option<ThreadStop>> {
         self.begin_counting(tid);
-        let mut event = self.await_event(tid, first, Some(self.trigger(tid)))?;
-        let (mut failed_probes, mut search) = (0, None);
+        let mut computation = Computation::default();
+        let mut event = self.await_program(tid, first, &mut computation)?;
         loop {
             let sequel = match event {
-                TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes, &mut search)?,
+                TraceEvent::Interrupt => self.on_interrupt(tid, &mut computation)?,
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_breakpoint(tid)? => {
                     self.on_breakpoint(tid)?
                 }
@@ -92,10 +99,31 @@ impl Supervisor {
                 TraceEvent::Stop(status) => return Ok(Some(ThreadStop::Other(status))),
             };
             event = match sequel {
-                Sequel::Resume => self.await_event(tid, self.continuation(tid), Some(self.trigger(tid)))?,
+                Sequel::Resume => self.await_program(tid, self.continuation(tid), &mut computation)?,
                 Sequel::Handle(event) => event,
                 Sequel::EndTurn => return Ok(None),
             };
+        }
+    }
+
+    /// Runs a thread at full speed until its next event. Buffered syscalls end a computation, as their stops would.
+    fn await_program(
+        &mut self,
+        tid: Tid,
+        mut resumption: Resumption,
+        computation: &mut Computation,
+    ) -> io::Result<TraceEvent> {
+        loop {
+            let pid = self.tasks[tid].pid;
+            let (event, has_made_syscalls) = self.await_buffered_event(tid, resumption, self.trigger(tid))?;
+            if has_made_syscalls {
+                *computation = Computation::default();
+                self.watchdog.on_resume(pid, tid);
+            }
+            match event {
+                Some(event) => return Ok(event),
+                None => resumption = self.continuation(tid),
+            }
         }
     }
 
@@ -147,12 +175,8 @@ impl Supervisor {
         }
     }
 
-    fn on_interrupt(
-        &mut self,
-        tid: Tid,
-        failed_probes: &mut u32,
-        search: &mut Option<Box<LoopSearch>>,
-    ) -> io::Result<Sequel> {
+    fn on_interrupt(&mut self, tid: Tid, computation: &mut Computation) -> io::Result<Sequel> {
+        let Computation { failed_probes, search } = computation;
         let registers = Registers::of(tid)?;
         if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
             if let Resume::WithRegisters(rewound) = self.restart_at_once(tid, registers, transferred) {

@@ -1,11 +1,11 @@
 //! Copies of the memory that a process can write, and their differences.
 
-use std::fs::{self, File};
-use std::ops::Range;
+use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
 use crate::abi::{Address, PAGE_BYTES};
 use crate::ids::Tid;
+use crate::maps::mappings_in;
 use crate::memory::UserMemory;
 
 /// A process with more written memory, or with larger writable mappings, is *large*. Single steps then find the
@@ -78,14 +78,16 @@ pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
     // These are in the last byte of an entry.
     const PRESENT_OR_SWAPPED: u8 = 0xc0;
     const FILE_OR_SHARED: u8 = 0x20;
-    let maps = fs::read(format!("/proc/{tid}/maps")).ok()?;
-    let mappings: Vec<_> = String::from_utf8_lossy(&maps).lines().filter_map(WritableMapping::parse).collect();
-    if mappings.iter().map(|it| it.range.end - it.range.start).sum::<u64>() > MAX_MAPPED_BYTES {
+    let mut mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
+    mappings.retain(|mapping| mapping.access.contains('w'));
+    let mapped_bytes: u64 = mappings.iter().map(|it| it.addresses.end - it.addresses.start).sum();
+    if !(1..=MAX_MAPPED_BYTES).contains(&mapped_bytes) {
         return None;
     }
     let pagemap = File::open(format!("/proc/{tid}/pagemap")).ok()?;
     let (mut pages, mut buffer) = (Vec::new(), vec![0; ENTRIES_PER_READ as usize * WORD]);
-    for WritableMapping { range, is_shared } in mappings {
+    for mapping in mappings {
+        let (is_shared, range) = (mapping.is_shared(), mapping.addresses);
         for start in range.clone().step_by(ENTRIES_PER_READ as usize * PAGE) {
             let count = ENTRIES_PER_READ.min((range.end - start) / PAGE_BYTES) as usize;
             pagemap.read_exact_at(&mut buffer[..count * WORD], start / PAGE_BYTES * WORD as u64).ok()?;
@@ -101,22 +103,6 @@ pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
         }
     }
     Some(pages)
-}
-
-#[derive(Debug, PartialEq, Eq)]
-struct WritableMapping {
-    range: Range<Address>,
-    is_shared: bool,
-}
-
-impl WritableMapping {
-    /// Parses a line of `/proc/PID/maps`.
-    fn parse(line: &str) -> Option<Self> {
-        let mut fields = line.split(' ');
-        let ((start, end), access) = (fields.next()?.split_once('-')?, fields.next()?);
-        let hex = |text| u64::from_str_radix(text, 16).ok();
-        access.contains('w').then_some(Self { range: hex(start)?..hex(end)?, is_shared: access.ends_with('s') })
-    }
 }
 
 #[cfg(test)]
@@ -141,14 +127,6 @@ mod tests {
         let found: Vec<_> = old.differences(&new).map(|it| (it.address / PAGE_BYTES, it.old, it.new)).collect();
         assert_eq!(found, [(1, 1, 0), (3, 3, 4), (7, 0, 5)]);
         assert_eq!(old.changed_pages(&new).collect::<Vec<_>>(), [0x1000, 0x3000, 0x7000]);
-    }
-
-    #[test]
-    fn only_writable_mappings_count() {
-        let parse = |access| WritableMapping::parse(&format!("1000-3000 {access} 00000000 00:01 7 /a w"));
-        assert_eq!(parse("rwxp"), Some(WritableMapping { range: 0x1000..0x3000, is_shared: false }));
-        assert_eq!(parse("rw-s"), Some(WritableMapping { range: 0x1000..0x3000, is_shared: true }));
-        assert_eq!(parse("r--s"), None);
     }
 
     #[test]

@@ -84,9 +84,12 @@ const MPROTECT_TRAP: Trap = Trap::Depending(|it| {
 });
 const EPOLL_CTL_TRAP: Trap =
     Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(const { &[&[is(1, EPOLL_CTL_ADD)]] }) });
-/// The last rules are for a terminal, and the two before them for IP sockets.
+/// The last rule is for `syscall_buffer/`.
+const FCNTL_TRAP: Trap =
+    Trap::Depending(|it| Trap::If(&FCNTL_RULES[..FCNTL_RULES.len() - usize::from(!it.has_network)]));
+/// The last rules are for a terminal, and the three before them for IP sockets.
 const IOCTL_TRAP: Trap = Trap::Depending(|it| {
-    let unused = usize::from(!it.has_network) * 2 + usize::from(!it.has_terminal) * TERMINAL_RULES;
+    let unused = usize::from(!it.has_network) * 3 + usize::from(!it.has_terminal) * TERMINAL_RULES;
     Trap::If(&IOCTL_RULES[..IOCTL_RULES.len() - unused])
 });
 const TERMINAL_RULES: usize = 13;
@@ -98,6 +101,7 @@ const FCNTL_RULES: &[&[Test]] = &[
     &[is(1, F_OFD_GETLK)], &[is(1, F_OFD_SETLK)], &[is(1, F_OFD_SETLKW)],
     &[is(1, F_SETOWN)], &[is(1, F_GETOWN)], &[is(1, fcntl::F_SETOWN_EX)], &[is(1, fcntl::F_GETOWN_EX)],
     &[is(1, F_SETLEASE)], &[is(1, F_NOTIFY)],
+    &[is(1, F_SETFL), Test { mask: O_NONBLOCK as u32, ..is(2, 0) }],
 ];
 
 /// The requests of type `T` are for terminals and for any fd, such as `TCGETS` and `FIONBIO`.
@@ -110,7 +114,7 @@ const IOCTL_RULES: &[&[Test]] = &[
     &[is(1, TCGETS as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
     &[is(1, TCGETS2 as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
     &[is(1, TIOCGWINSZ as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
-    &[is(1, FIONREAD as i32)], &[is(1, TIOCOUTQ as i32)],
+    &[is(1, FIONREAD as i32)], &[is(1, TIOCOUTQ as i32)], &[is(1, FIONBIO as i32)],
     &[is(1, TCGETS as i32)], &[is(1, TCSETS as i32)], &[is(1, TCSETSW as i32)], &[is(1, TCSETSF as i32)],
     &[is(1, TCGETS2 as i32)], &[is(1, TCSETS2 as i32)], &[is(1, TCSETSW2 as i32)], &[is(1, TCSETSF2 as i32)],
     &[is(1, TIOCGWINSZ as i32)], &[is(1, TIOCSWINSZ as i32)],
@@ -212,7 +216,7 @@ table! {
 
     // Fds.
     (&[SYS_close, SYS_close_range, SYS_dup2, SYS_dup3], file_stop(fcntl::close)),
-    (&[SYS_fcntl], Class::Emulate { trap: Trap::If(FCNTL_RULES), handler: fcntl::fcntl, cost: FILE_STOP_COST }),
+    (&[SYS_fcntl], Class::Emulate { trap: FCNTL_TRAP, handler: fcntl::fcntl, cost: FILE_STOP_COST }),
     (&[SYS_ioctl], Class::Emulate { trap: IOCTL_TRAP, handler: fcntl::ioctl, cost: STOP_COST }),
     (&[SYS_dup, SYS_pipe, SYS_pipe2, SYS_eventfd, SYS_eventfd2], Pass),
     (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_rm_watch], Pass),

@@ -8,6 +8,9 @@ mod input_signal;
 pub mod ipc;
 pub mod ptrace;
 mod reset;
+mod shared_memory;
+#[cfg(target_arch = "x86_64")]
+pub mod syscall_hook;
 #[cfg(target_arch = "x86_64")]
 mod tsc;
 
@@ -18,5 +21,6 @@ pub use fork::fork;
 pub use input_signal::unblock_stdin_on;
 pub use nix::unistd::ForkResult;
 pub use reset::{close_other_fds_on_exec, reset_signal_action, reset_signal_actions};
+pub use shared_memory::SharedMemory;
 #[cfg(target_arch = "x86_64")]
 pub use tsc::TscTrap;

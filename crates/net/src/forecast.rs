@@ -1,0 +1,71 @@
+//! Predicts the results of reads and writes on a TCP socket, so that a program can get them before the stack sees
+//! the calls.
+//!
+//! A forecast covers calls without flags or addresses. It holds through any covered calls on the node's sockets, up to
+//! and including the first write to a local one. Whatever else may invalidate it makes it *outdated*.
+//!
+//! Deliberately missing: UDP, errors, urgent data, low-water marks, and connections that are opening or closing.
+
+use crate::options::{LOW_WATER, UNSENT_LOW_WATER};
+use crate::socket::{Socket, SocketId};
+use crate::stack::Stack;
+use crate::tcp::TcpState;
+use crate::time::Nanoseconds;
+
+/// What the next calls on a socket return.
+#[derive(Debug)]
+pub struct Forecast<'a> {
+    /// Reads return these bytes, and then would block.
+    pub unread: &'a [u8],
+    /// Writes of so many bytes in all are complete.
+    pub send_room: u64,
+    /// Whether the peer is on this node, and so gets a write at once.
+    pub is_local: bool,
+}
+
+impl Stack {
+    /// Returns `None` if the calls on a socket cannot be predicted now. That can be outdated too.
+    pub fn forecast(&mut self, id: SocketId) -> Option<Forecast<'_>> {
+        let socket = self.sockets.by_id.get_mut(&id)?;
+        socket.has_forecast = true;
+        let is_local = socket.connection.as_ref()?.is_local;
+        if is_local {
+            // A read opens the window, and data that either end has held back would then arrive at once.
+            let (ends, has_sent_all) = ([socket.peer?, socket.local], socket.has_sent_all());
+            let peer = self.sockets.by_id.get_mut(self.connections.get(&ends)?)?;
+            peer.forecast_of_peer = Some(id);
+            if !(has_sent_all && peer.has_sent_all() && peer.is_steady()) {
+                return None;
+            }
+        }
+        let socket = self.sockets.by_id.get_mut(&id).filter(|socket| socket.is_steady())?;
+        let connection = socket.connection.as_mut()?;
+        let send_room = connection.send_room(&socket.options);
+        Some(Forecast { unread: connection.receiver.unread_data(), send_room, is_local })
+    }
+
+    /// Takes one of the sockets whose forecasts are outdated.
+    pub fn pop_outdated(&mut self) -> Option<SocketId> {
+        self.sockets.outdated.pop()
+    }
+
+    /// Returns whether [`Stack::advance`] to this time would fire a timer, which forecasts do not cover.
+    #[must_use]
+    pub fn has_timer_due(&self, now: Nanoseconds) -> bool {
+        [&self.deadlines, &self.expiries].iter().any(|timers| timers.first().is_some_and(|(at, _)| *at <= now))
+    }
+}
+
+impl Socket {
+    fn is_steady(&self) -> bool {
+        self.state() == TcpState::Established
+            && self.connection.as_ref().is_some_and(|it| it.receiver.urgent.is_none() && !it.sender.is_finished)
+            && !(self.is_read_shut || self.is_write_shut || self.error.is_some())
+            && self.options.get(LOW_WATER) <= 1
+            && self.options.positive(UNSENT_LOW_WATER).is_none()
+    }
+
+    fn has_sent_all(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| connection.sender.unsent() == 0)
+    }
+}
