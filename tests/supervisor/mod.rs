@@ -67,6 +67,8 @@ mod stacks;
 mod stalls;
 mod stream_faults;
 #[cfg(target_arch = "x86_64")]
+mod syscall_buffer;
+#[cfg(target_arch = "x86_64")]
 mod syscall_log;
 #[cfg(target_arch = "x86_64")]
 mod syscall_loops;

@@ -66,6 +66,7 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
 fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let config = SupervisorConfig {
+        may_patch: true,
         debug_link: None,
         stacks: None,
         emulated_mounts: None,

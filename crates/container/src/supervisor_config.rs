@@ -17,6 +17,9 @@ use crate::emulated_mounts::EmulatedMounts;
 use crate::stack_files::StackFiles;
 use crate::syscall_log::SyscallLogConfig;
 
+/// The variable with which the user turns off [`SupervisorConfig::may_patch`].
+pub const NO_PATCHING: &str = "SPLITBRAIN_NO_PATCHING";
+
 /// The configuration of a supervisor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SupervisorConfig {
@@ -35,6 +38,8 @@ pub struct SupervisorConfig {
     /// The spin loops that earlier attempts at this run have found.
     #[serde(default)]
     pub loops: Vec<KnownLoop>,
+    /// Whether it may change the program's code, to answer syscalls without a stop.
+    pub may_patch: bool,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
     /// The inherited socket to `master debug`, if that looks at this node.

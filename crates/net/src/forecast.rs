@@ -1,8 +1,8 @@
 //! Predicts the results of reads and writes on a TCP socket, so that a program can get them before the stack sees
 //! the calls.
 //!
-//! A forecast covers calls without flags or addresses. It holds through any covered calls on the node's sockets, up to
-//! and including the first write to a local one. Whatever else may invalidate it makes it *outdated*.
+//! A forecast covers calls without flags or addresses. It holds through any covered calls on the node's sockets, except
+//! that a write of its local peer adds to what can be read. Whatever may invalidate it makes it *outdated*.
 //!
 //! Deliberately missing: UDP, errors, urgent data, low-water marks, and connections that are opening or closing.
 
@@ -19,8 +19,8 @@ pub struct Forecast<'a> {
     pub unread: &'a [u8],
     /// Writes of so many bytes in all are complete.
     pub send_room: u64,
-    /// Whether the peer is on this node, and so gets a write at once.
-    pub is_local: bool,
+    /// The other end, if it is on this node, so that its writes arrive at once.
+    pub local_peer: Option<SocketId>,
 }
 
 impl Stack {
@@ -28,11 +28,11 @@ impl Stack {
     pub fn forecast(&mut self, id: SocketId) -> Option<Forecast<'_>> {
         let socket = self.sockets.by_id.get_mut(&id)?;
         socket.has_forecast = true;
-        let is_local = socket.connection.as_ref()?.is_local;
-        if is_local {
+        let mut local_peer = None;
+        if socket.connection.as_ref()?.is_local {
             // A read opens the window, and data that either end has held back would then arrive at once.
             let (ends, has_sent_all) = ([socket.peer?, socket.local], socket.has_sent_all());
-            let peer = self.sockets.by_id.get_mut(self.connections.get(&ends)?)?;
+            let peer = self.sockets.by_id.get_mut(local_peer.insert(*self.connections.get(&ends)?))?;
             peer.forecast_of_peer = Some(id);
             if !(has_sent_all && peer.has_sent_all() && peer.is_steady()) {
                 return None;
@@ -41,7 +41,7 @@ impl Stack {
         let socket = self.sockets.by_id.get_mut(&id).filter(|socket| socket.is_steady())?;
         let connection = socket.connection.as_mut()?;
         let send_room = connection.send_room(&socket.options);
-        Some(Forecast { unread: connection.receiver.unread_data(), send_room, is_local })
+        Some(Forecast { unread: connection.receiver.unread_data(), send_room, local_peer })
     }
 
     /// Takes one of the sockets whose forecasts are outdated.

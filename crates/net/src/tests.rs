@@ -205,6 +205,88 @@ proptest! {
     }
 }
 
+/// What is left of a [`Forecast`](crate::Forecast) after the calls that it covers.
+struct Expectation {
+    unread: Vec<u8>,
+    is_complete: bool,
+    send_room: usize,
+    local_peer: Option<SocketId>,
+}
+
+impl World {
+    /// Returns both ends of a remote connection, and of a local one on the server.
+    fn connect_twice(&mut self) -> [(usize, SocketId); 4] {
+        let ([client, server], listener) = (self.connect(), self.stacks[SERVER].open(SocketProtocol::Tcp, Family::V4));
+        let stack = &mut self.stacks[SERVER];
+        stack.bind(listener, &name_of(SERVER, 81)).and_then(|()| stack.listen(listener, 1)).unwrap();
+        let local = stack.open(SocketProtocol::Tcp, Family::V4);
+        assert_eq!(stack.connect(local, &name_of(SERVER, 81)), Err(Errno::INPROGRESS));
+        [(CLIENT, client), (SERVER, server), (SERVER, local), (SERVER, stack.accept(listener).unwrap().0)]
+    }
+
+    /// Does something to a socket that forecasts do not cover.
+    fn disturb(&mut self, (node, socket): (usize, SocketId), draw: Draw) {
+        let (size, is_on) = (1 + draw.named("size").below(6_000) as usize, draw.named("on").below(2) as i32);
+        match draw.below(200) {
+            0 => _ = self.stacks[node].shut_down(socket, [SHUT_RD, SHUT_WR][is_on as usize]),
+            1..10 => self.set(node, socket, &[(SOL_SOCKET, [SO_RCVBUF, SO_SNDBUF][is_on as usize], size as i32)]),
+            10..20 => self.set(node, socket, &[(SOL_TCP, [TCP_NODELAY, TCP_CORK][size % 2], is_on)]),
+            20..24 => self.set(node, socket, &[(SOL_SOCKET, SO_RCVLOWAT, 1 + 9 * is_on)]),
+            24..40 => {
+                let request =
+                    WriteRequest { length: 2, flags: [MSG_OOB, MSG_MORE][is_on as usize], ..Default::default() };
+                _ = self.stacks[node].write(socket, &request, |length| Ok(vec![7; length]));
+            }
+            40..70 => _ = self.write(node, socket, &vec![9; 3 * size]),
+            70..120 => _ = self.read(node, socket, 100 * size),
+            _ => self.wait(size as u64 * MILLISECOND / 100),
+        }
+    }
+}
+
+#[test]
+fn forecasts_hold_until_they_are_outdated() {
+    let mut checks = 0;
+    for seed in 0..200 {
+        let mut world = World::new(seed);
+        let sockets = world.connect_twice();
+        let mut expectations = BTreeMap::new();
+        for round in 0..100 {
+            let draw = world.seed.named("calls").numbered(round);
+            world.disturb(sockets[draw.named("socket").below(4) as usize], draw);
+            let stack = &mut world.stacks[SERVER];
+            while let Some(socket) = stack.pop_outdated() {
+                expectations.remove(&socket);
+            }
+            for (_, socket) in &sockets[1..] {
+                expectations.entry(*socket).or_insert_with(|| {
+                    let forecast = stack.forecast(*socket)?;
+                    let (unread, send_room) = (forecast.unread.to_vec(), forecast.send_room as usize);
+                    Some(Expectation { unread, is_complete: true, send_room, local_peer: forecast.local_peer })
+                });
+            }
+            for draw in (0..draw.named("count").below(8)).map(|call| draw.numbered(call)) {
+                let (_, socket) = sockets[1 + draw.named("socket").below(3) as usize];
+                let Some(Some(expected)) = expectations.get_mut(&socket) else { continue };
+                let size = 1 + draw.named("size").below(3_000) as usize;
+                if draw.below(3) == 0 && size <= expected.send_room {
+                    assert_eq!(world.write(SERVER, socket, &vec![round as u8; size]), Ok(size), "seed {seed}");
+                    expected.send_room -= size;
+                    if let Some(Some(peer)) = expected.local_peer.and_then(|peer| expectations.get_mut(&peer)) {
+                        peer.is_complete = false;
+                    }
+                } else if expected.is_complete || size <= expected.unread.len() {
+                    let bytes: Vec<_> = expected.unread.drain(..size.min(expected.unread.len())).collect();
+                    let result = if bytes.is_empty() { Err(Errno::AGAIN) } else { Ok(bytes) };
+                    assert!(world.read(SERVER, socket, size) == result, "seed {seed}, round {round}");
+                    checks += 1;
+                }
+            }
+        }
+    }
+    assert!(checks > 10_000, "{checks}");
+}
+
 /// The limits are about three times what Linux with BBR takes in real time.
 #[test]
 fn random_loss_slows_a_large_transfer_down_only_a_little() {

@@ -12,7 +12,7 @@ use std::rc::{Rc, Weak};
 
 use nix::unistd::Pid;
 use splitbrain_container::{
-    DiskConfig, GuardConfig, Guarded, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
+    DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
     SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
     receive_descriptors, send_configs, send_descriptors,
 };
@@ -245,6 +245,7 @@ impl Launcher {
             incarnation: incarnation.0.into(),
             // The supervisor ends a program that computes forever before the master does, because it can say where.
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
+            may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
             file_times: RawPath::from(self.context.file_times.path()),
             stacks: self.context.stacks.as_ref().and(self.stack_files()),
             options: spec.options_of(self.name),

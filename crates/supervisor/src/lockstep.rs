@@ -196,6 +196,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     let (mut supervisor, [input, output]) = Supervisor::new(name, incarnation, rng_seed, step_limit_ms)?;
     supervisor.options = config.options.clone();
     (supervisor.spin.known_loops, supervisor.spin.step) = (config.loops.clone(), 1);
+    supervisor.buffering.is_enabled = config.may_patch;
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());

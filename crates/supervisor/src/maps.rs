@@ -55,8 +55,8 @@ pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
 /// Returns the mappings that overlap a range, each as of its first address in it.
 pub fn mappings_in(pid: Pid, range: &Range<Address>) -> Vec<Mapping> {
     let maps = fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
-    let maps = String::from_utf8_lossy(&maps);
-    maps.lines().filter_map(|line| Mapping::parse(line, range).filter(|_| !line.contains(HIDDEN_FILE))).collect()
+    let is_visible = |mapping: &Mapping| mapping.path.as_ref().is_none_or(|path| !path.contains(HIDDEN_FILE));
+    String::from_utf8_lossy(&maps).lines().filter_map(|line| Mapping::parse(line, range)).filter(is_visible).collect()
 }
 
 /// Returns the private, executable mappings of files.

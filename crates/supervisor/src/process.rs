@@ -200,8 +200,7 @@ fn is_in_status_set(pid: Pid, field: &str, signal: Signal) -> bool {
     set.and_then(|mask| u64::from_str_radix(&mask, 16).ok()).is_some_and(|mask| signal.is_in(mask))
 }
 
-/// Returns the value after `name` in a file in `/proc`.
-pub fn proc_field(path: &str, name: &str) -> Option<String> {
+fn proc_field(path: &str, name: &str) -> Option<String> {
     field_in(&proc_text(path)?, name).map(str::to_owned)
 }
 

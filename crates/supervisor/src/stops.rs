@@ -117,7 +117,7 @@ impl Supervisor {
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
         if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Deny(_))) {
-            return Ok(self.note_flag_change(syscall) || self.handle_uncounted_isatty(tid, syscall)?);
+            return Ok(self.handle_uncounted_for_buffer(syscall) || self.handle_uncounted_isatty(tid, syscall)?);
         }
         if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
             syscall.returning(result).store(tid)?;

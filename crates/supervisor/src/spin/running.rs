@@ -18,6 +18,7 @@ use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, 
 use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
 use crate::spin::state::Site;
 use crate::state::Supervisor;
+use crate::syscall_buffer::BufferedRun;
 use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until, WaitStatus};
 use crate::watchdog::Trigger;
 
@@ -115,8 +116,9 @@ impl Supervisor {
     ) -> io::Result<TraceEvent> {
         loop {
             let pid = self.tasks[tid].pid;
-            let (event, has_made_syscalls) = self.await_buffered_event(tid, resumption, self.trigger(tid))?;
-            if has_made_syscalls {
+            let BufferedRun { event, has_used_buffer } =
+                self.await_buffered_event(tid, resumption, self.trigger(tid))?;
+            if has_used_buffer {
                 *computation = Computation::default();
                 self.watchdog.on_resume(pid, tid);
             }

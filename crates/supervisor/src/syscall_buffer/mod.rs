@@ -12,9 +12,11 @@
 //! | `patching.rs` | finds frequent syscall sites, and maps the memory into the program |
 //! | `trampoline.rs` | the code that leads from a site to the hook, which is in `splitbrain-sys` |
 //!
-//! Deliberately missing: vectored calls, polls, files, and sites that are over 2 GiB from the first one.
+//! Deliberately missing: vectored calls, polls, files, and sites that are over 1 GiB from the first one.
 
 mod patching;
 mod running;
 pub mod state;
 mod trampoline;
+
+pub use running::BufferedRun;

@@ -4,10 +4,9 @@
 //! step fails, the program just keeps its stops.
 
 use std::cell::RefCell;
+use std::fs;
 use std::os::fd::AsFd as _;
 use std::rc::Rc;
-use std::sync::LazyLock;
-use std::{env, fs};
 
 use nix::libc;
 use rustix::fs::OFlags;
@@ -21,7 +20,6 @@ use splitbrain_sys::syscall_hook::{CODE_BYTES, TOTAL_BYTES};
 use crate::abi::Address;
 use crate::ids::{Fd, Tid};
 use crate::maps::{HIDDEN_FILE, Mapping, mappings_in};
-use crate::process::proc_field;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscall_buffer::state::SyscallBuffer;
@@ -33,11 +31,6 @@ const STOPS_BEFORE_PATCH: u64 = 48;
 const MAX_DISTANCE: u64 = 1 << 30;
 /// The gap that Linux leaves between the stack and the other mappings, with and without randomization.
 const STACK_GAPS: std::ops::Range<u64> = 1 << 26..1 << 45;
-/// The launcher installs one filter for syscalls, and one for socket families.
-const OWN_FILTERS: u32 = 2;
-
-static IS_TURNED_OFF: LazyLock<bool> =
-    LazyLock::new(|| env::var_os("SPLITBRAIN_NO_PATCHING").is_some_and(|value| !value.is_empty() && value != "0"));
 
 impl Supervisor {
     /// Notes the result of a syscall at whose entry a thread is stopped, so that the next one may need no stop.
@@ -47,7 +40,7 @@ impl Supervisor {
             [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto].contains(&syscall.number());
         // These tools observe every syscall.
         let is_observed = self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some();
-        if !(is_known && (result > 0 || is_empty)) || is_observed || *IS_TURNED_OFF {
+        if !(is_known && (result > 0 || is_empty)) || is_observed || !self.buffering.is_enabled {
             return;
         }
         let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
@@ -63,14 +56,16 @@ impl Supervisor {
             log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
         }
         if let Some(buffer) = self.tasks.process_of(tid).patches.buffer.clone() {
+            // A relative that shares the buffer must not use this slot.
+            self.buffering.last_process.take_if(|last| *last != self.tasks[tid].pid);
             let is_nonblocking = is_empty && file.flags(tid).contains(OFlags::NONBLOCK);
             buffer.borrow_mut().add_socket(&file, socket, is_nonblocking, &mut self.network_mut().stack);
         }
     }
 
     fn patch(&mut self, tid: Tid, site: Address) -> Option<()> {
-        // A preempted thread may be in the middle of the replaced instructions.
-        if self.tasks.process_of(tid).spin.was_preempted {
+        // A thread that was taken out of a loop may be in the middle of the replaced instructions.
+        if self.tasks.process_of(tid).spin.was_preempted || !self.spin.known_loops.is_empty() {
             return None;
         }
         let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
@@ -79,6 +74,10 @@ impl Supervisor {
         let length = (site + SEARCHED_BYTES).min(text.addresses.end) - start;
         let code = self.tasks.process_of(tid).memory.peek_bytes(start, length as usize);
         let trampoline = Trampoline::find(&code, start, site)?;
+        let is_inside = |tid: &Tid| self.tasks.wait(*tid).is_some_and(|it| trampoline.splits(it.syscall.0.rip));
+        if self.tasks.process_of(tid).threads.iter().any(is_inside) {
+            return None;
+        }
         if self.tasks.process_of(tid).patches.buffer.is_none() {
             let buffer = self.map_buffer(tid, free_address_near(tid, &mappings, site)?)?;
             self.tasks.process_of_mut(tid).patches.buffer = Some(Rc::new(RefCell::new(buffer)));
@@ -91,9 +90,8 @@ impl Supervisor {
     }
 
     fn map_buffer(&self, tid: Tid, address: Address) -> Option<SyscallBuffer> {
-        // A filter of the program might kill it for these syscalls, and the size limit would kill the supervisor.
-        let has_own_filter = seccomp_filters(&tid.to_string())? > seccomp_filters("self")? + OWN_FILTERS;
-        if has_own_filter || getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < TOTAL_BYTES as u64) {
+        // Exceeding this limit would kill the supervisor.
+        if getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < TOTAL_BYTES as u64) {
             return None;
         }
         let (space, name) = (&self.tasks.process_of(tid).memory, self.scratch(tid));
@@ -128,9 +126,4 @@ fn free_address_near(tid: Tid, mappings: &[Mapping], site: Address) -> Option<Ad
     let first = mappings.iter().find(|it| it.path.as_deref() == executable.to_str());
     let below = first.and_then(|it| it.addresses.start.checked_sub(TOTAL_BYTES as u64));
     above.into_iter().chain(below).find(|address| address.abs_diff(site) < MAX_DISTANCE)
-}
-
-/// Returns `None` before Linux 5.9.
-fn seccomp_filters(thread: &str) -> Option<u32> {
-    proc_field(&format!("/proc/{thread}/status"), "Seccomp_filters:")?.parse().ok()
 }

@@ -6,9 +6,11 @@ use std::rc::Rc;
 
 use nix::libc;
 use rustix::io::Errno;
+use splitbrain_container::NO_PATCHING;
 use splitbrain_net::{ReadRequest, WriteRequest};
 use splitbrain_sys::syscall_hook::MAX_CALLS;
 
+use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::action::SyscallAction::Return;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
@@ -18,17 +20,24 @@ use crate::syscall_buffer::state::{LoggedCall, SyscallBuffer};
 use crate::tracing::{Resumption, Signal, TraceEvent, WaitStatus};
 use crate::watchdog::Trigger;
 
+/// What a thread has done since it was resumed.
+pub struct BufferedRun {
+    /// `None` if only the buffer has caused it, or if it is an interrupt, which is for a thread that makes no syscalls.
+    pub event: Option<TraceEvent>,
+    pub has_used_buffer: bool,
+}
+
 impl Supervisor {
-    /// Like `await_event`, but the thread may use its buffer. Also returns whether it has. The event is `None` if only
-    /// the buffer has caused it, or if it is an interrupt, which was meant for a thread that makes no syscalls.
+    /// Like `await_event`, but the thread may use its buffer.
     pub fn await_buffered_event(
         &mut self,
         tid: Tid,
         resumption: Resumption,
         trigger: Trigger,
-    ) -> io::Result<(Option<TraceEvent>, bool)> {
+    ) -> io::Result<BufferedRun> {
         let Some(buffer) = self.open_buffer(tid) else {
-            return Ok((Some(self.await_event(tid, resumption, Some(trigger))?), false));
+            let event = Some(self.await_event(tid, resumption, Some(trigger))?);
+            return Ok(BufferedRun { event, has_used_buffer: false });
         };
         let event = self.await_event(tid, resumption, Some(trigger));
         let (count, event) = (buffer.borrow().turn_off(), event?);
@@ -43,17 +52,19 @@ impl Supervisor {
             is_hidden |= matches!(event, TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGSEGV | Signal::SIGBUS)));
         }
         if self.tasks.thread(tid).is_some() && !(0..count).all(|index| self.replay(tid, &buffer.borrow(), index)) {
-            let reason = "the program has overwritten splitbrain's syscall buffer; to run without that, set \
-                SPLITBRAIN_NO_PATCHING=1";
-            self.end = Some(ExitReason::Unsupported(reason.to_owned()));
+            let reason = format!("the syscall buffer is inconsistent; to run without it, set {NO_PATCHING}=1");
+            self.end = Some(ExitReason::Unsupported(reason));
         }
-        Ok(((!is_hidden).then_some(event), count > 0))
+        Ok(BufferedRun { event: (!is_hidden).then_some(event), has_used_buffer: count > 0 })
     }
 
     /// Turns on the buffer of a thread's process, if it has one that it may use now.
     fn open_buffer(&mut self, tid: Tid) -> Option<Rc<RefCell<SyscallBuffer>>> {
         let pid = self.tasks[tid].pid;
-        let buffer = Rc::clone(self.tasks[pid].patches.buffer.as_ref().filter(|_| self.may_buffer(tid))?);
+        let buffer = Rc::clone(self.tasks[pid].patches.buffer.as_ref()?);
+        if !self.may_buffer(tid) {
+            return None;
+        }
         let has_switched = self.buffering.last_process.replace(pid) != Some(pid);
         let (table, stack) = (&self.tasks[pid].descriptors, &mut self.network.as_mut()?.stack);
         buffer.borrow_mut().publish(table, self.buffering.flag_changes, has_switched, stack);
@@ -72,7 +83,8 @@ impl Supervisor {
         let has_work_due = self.has_closed_fds
             || self.network().stack.has_timer_due(self.clock.now())
             || self.tasks[tid].interrupted.is_some();
-        is_within_limits
+        self.buffering.is_enabled
+            && is_within_limits
             && !(is_counted || has_work_due || self.kernel_signals.are_expected() || self.may_need_netpoll(tid))
     }
 
@@ -99,15 +111,21 @@ impl Supervisor {
         transferred.map_or_else(failure, |length| length as i64) == result
     }
 
-    /// Notes a syscall that may clear `O_NONBLOCK`. Returns whether it has stopped only for that.
-    pub fn note_flag_change(&mut self, syscall: &Registers) -> bool {
-        let [_, command, flags, ..] = syscall.args().map(|arg| arg as i32);
-        let has_other_reason = match syscall.number() {
-            libc::SYS_fcntl if command == libc::F_SETFL => flags & (libc::O_DIRECT | libc::O_ASYNC) != 0,
-            libc::SYS_ioctl if command == libc::FIONBIO as i32 => false,
+    /// Notes a seccomp stop that may clear `O_NONBLOCK`, or install a filter. Returns whether it occurs only for the
+    /// buffer, and so must not count.
+    pub fn handle_uncounted_for_buffer(&mut self, syscall: &Registers) -> bool {
+        let [option, command, flags, ..] = syscall.args().map(|arg| arg as i32);
+        match syscall.number() {
+            libc::SYS_fcntl if command == libc::F_SETFL => {
+                self.buffering.flag_changes += 1;
+                return flags & (libc::O_DIRECT | libc::O_ASYNC) == 0;
+            }
+            libc::SYS_ioctl if command == libc::FIONBIO as i32 => self.buffering.flag_changes += 1,
+            libc::SYS_prctl if ![libc::PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH].contains(&option) => return false,
+            // The filter has to see all syscalls of the program, and might kill it for those of a patch.
+            libc::SYS_prctl | libc::SYS_seccomp => self.buffering.is_enabled = false,
             _ => return false,
-        };
-        self.buffering.flag_changes += 1;
-        !has_other_reason
+        }
+        true
     }
 }

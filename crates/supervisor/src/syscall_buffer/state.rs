@@ -9,8 +9,8 @@ use std::rc::Rc;
 use splitbrain_net::{SocketId, Stack};
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
-    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, HOOK, INBOXES, IS_COMPLETE, IS_LOCAL, IS_NONBLOCKING, LIMIT, LOG,
-    MAX_CALLS, OUTBOXES, SAVED, SLOT_TABLE, SLOTS,
+    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, HOOK, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS,
+    OUTBOXES, SAVED, SLOT_TABLE, SLOTS, WRITTEN,
 };
 
 use crate::abi::{Address, Plain};
@@ -22,9 +22,10 @@ use crate::registers::Registers;
 /// What a node knows about its buffers.
 #[derive(Default)]
 pub struct NodeBuffering {
+    pub is_enabled: bool,
     /// How often a file may have lost `O_NONBLOCK`.
     pub flag_changes: u64,
-    /// The process for which the sockets were last published.
+    /// The process whose slots are known to be valid.
     pub last_process: Option<Pid>,
 }
 
@@ -40,15 +41,16 @@ pub struct Patches {
 ///
 /// 1. The hook is off, and its log is empty, unless a thread runs.
 /// 2. No two slots have the same socket.
-/// 3. A slot is up to date unless the stack reports its socket as outdated, or `revalidate` has something to do.
+/// 3. After `publish`, each slot is an fd of that process, with the current forecast of its socket.
 pub struct SyscallBuffer {
     memory: SharedMemory,
     /// Where the program has it.
     pub address: Address,
     code_bytes: usize,
     slots: [Option<Slot>; SLOTS],
-    /// The counts of closed fds and of changed flags as of which the slots are valid.
-    versions: [u64; 2],
+    /// The counts as of which the slots are valid.
+    closures: u64,
+    flag_changes: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -71,7 +73,7 @@ pub struct LoggedCall {
 impl SyscallBuffer {
     pub fn new(memory: SharedMemory, address: Address) -> Self {
         memory.write(0, &HOOK.code);
-        Self { memory, address, code_bytes: HOOK.code.len(), slots: [None; SLOTS], versions: [0; 2] }
+        Self { memory, address, code_bytes: HOOK.code.len(), slots: [None; SLOTS], closures: 0, flag_changes: 0 }
     }
 
     /// Returns the address at which [`Self::add_code`] puts the next code.
@@ -92,7 +94,8 @@ impl SyscallBuffer {
     /// Gives the fd of a socket a slot, unless it has one that knows as much.
     pub fn add_socket(&mut self, file: &Descriptor, socket: SocketId, is_nonblocking: bool, stack: &mut Stack) {
         let index = file.fd.0 as usize % SLOTS;
-        if self.slots[index].is_some_and(|slot| slot.descriptor == file.id && slot.is_nonblocking >= is_nonblocking) {
+        if self.slots[index].is_some_and(|slot| slot.descriptor == file.id && (slot.is_nonblocking || !is_nonblocking))
+        {
             return;
         }
         if let Some(duplicate) = self.index_of(socket) {
@@ -103,10 +106,10 @@ impl SyscallBuffer {
 
     /// Brings all slots up to date. After another process has run, this one has missed the stack's reports.
     pub fn publish(&mut self, table: &DescriptorTable, flag_changes: u64, has_switched: bool, stack: &mut Stack) {
-        let versions = [table.closures(), flag_changes];
-        if has_switched || versions != self.versions {
-            self.revalidate(table, versions[1] == self.versions[1], stack);
-            self.versions = versions;
+        let has_same_flags = flag_changes == self.flag_changes;
+        if has_switched || table.closures() != self.closures || !has_same_flags {
+            self.revalidate(table, has_same_flags, stack);
+            (self.closures, self.flag_changes) = (table.closures(), flag_changes);
         }
         while let Some(socket) = stack.pop_outdated() {
             if let Some(index) = self.index_of(socket) {
@@ -130,17 +133,19 @@ impl SyscallBuffer {
 
     fn set_slot(&mut self, index: usize, slot: Option<Slot>, stack: &mut Stack) {
         self.slots[index] = slot;
-        let mut fields = [0_u32; 5];
+        let mut fields = [0_u32; 7];
         if let Some(slot) = slot
             && let Some(forecast) = stack.forecast(slot.socket)
         {
             let inbox = &forecast.unread[..forecast.unread.len().min(BOX_BYTES)];
             self.memory.write(INBOXES + index * BOX_BYTES, inbox);
             let flags = (u32::from(inbox.len() == forecast.unread.len()) * IS_COMPLETE)
-                | (u32::from(slot.is_nonblocking) * IS_NONBLOCKING)
-                | (u32::from(forecast.is_local) * IS_LOCAL);
+                | (u32::from(slot.is_nonblocking) * IS_NONBLOCKING);
             let room = u32::try_from(forecast.send_room).unwrap_or(u32::MAX);
-            fields = [slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags];
+            // If two sockets have the same bit, the hook only declines more often.
+            let bit = |socket: SocketId| 1 << (socket.0 % u64::from(u32::BITS));
+            let (own, peer) = (bit(slot.socket), forecast.local_peer.map_or(0, bit));
+            fields = [slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags, own, peer];
         }
         self.memory.write(SLOT_TABLE + index * ENTRY_BYTES, fields.map(u32::to_le_bytes).as_flattened());
     }
@@ -152,8 +157,9 @@ impl SyscallBuffer {
     /// Returns how many calls the log has. They stay readable until the hook is on again.
     pub fn turn_off(&self) -> usize {
         let count = self.read::<u32>(COUNT);
-        self.memory.write(LIMIT, &0_u32.to_le_bytes());
-        self.memory.write(COUNT, &0_u32.to_le_bytes());
+        for field in [LIMIT, COUNT, WRITTEN] {
+            self.memory.write(field, &0_u32.to_le_bytes());
+        }
         count as usize
     }
 
@@ -176,11 +182,13 @@ impl SyscallBuffer {
     /// If a thread has stopped within the hook, returns its registers before or after the `syscall` instruction.
     pub fn leave_hook(&self, Registers(mut registers): Registers) -> Option<Registers> {
         let offset = registers.rip.wrapping_sub(self.address);
-        if !(HOOK.saving..HOOK.code.len() as u64).contains(&offset) {
+        if offset >= HOOK.code.len() as u64 {
             return None;
         }
         let [rsp, site, rax, rsi, rdi, flags] = self.read::<[u64; 6]>(SAVED);
-        registers.rsp = rsp;
+        if offset >= HOOK.saving {
+            registers.rsp = rsp;
+        }
         if offset < HOOK.saved {
             registers.rip = registers.r11;
             return Some(Registers(registers));

@@ -2,6 +2,8 @@
 //!
 //! A jump replaces the instructions *before* the syscall, which move into the trampoline. The syscall itself stays, so
 //! blocked threads, signal handlers and unwinders never see another address.
+//!
+//! Deliberately missing: jumps between the last instructions before a syscall that are indirect, or come from afar.
 
 use iced_x86::{ConstantOffsets, Decoder, DecoderOptions, Instruction, Mnemonic};
 
@@ -37,8 +39,12 @@ impl Trampoline {
             start -= length as u64;
             moved.insert(0, MovedInstruction::decode(&before[before.len() - length..], start)?);
         }
-        let is_target = |it: &MovedInstruction| possible_targets(code, address).any(|to| to == it.decoded.ip());
-        (!moved[1..].iter().any(is_target)).then_some(Self { moved, site })
+        Some(Self { moved, site }).filter(|it| !possible_targets(code, address).any(|target| it.splits(target)))
+    }
+
+    /// Returns whether an instruction at this address would be in the middle of the jump.
+    pub fn splits(&self, address: Address) -> bool {
+        self.moved[1..].iter().any(|it| it.decoded.ip() == address)
     }
 
     /// Returns the address of the first replaced instruction.

@@ -3,6 +3,7 @@
 use nix::libc::*;
 use rustix::io::Errno;
 
+use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
@@ -87,11 +88,12 @@ const EPOLL_CTL_TRAP: Trap =
 /// The last rule is for `syscall_buffer/`.
 const FCNTL_TRAP: Trap =
     Trap::Depending(|it| Trap::If(&FCNTL_RULES[..FCNTL_RULES.len() - usize::from(!it.has_network)]));
-/// The last rules are for a terminal, and the three before them for IP sockets.
+/// The last rules are for a terminal, and those before them for IP sockets.
 const IOCTL_TRAP: Trap = Trap::Depending(|it| {
-    let unused = usize::from(!it.has_network) * 3 + usize::from(!it.has_terminal) * TERMINAL_RULES;
+    let unused = usize::from(!it.has_network) * SOCKET_RULES + usize::from(!it.has_terminal) * TERMINAL_RULES;
     Trap::If(&IOCTL_RULES[..IOCTL_RULES.len() - unused])
 });
+const SOCKET_RULES: usize = 3;
 const TERMINAL_RULES: usize = 13;
 
 #[rustfmt::skip]
@@ -130,6 +132,8 @@ const MMAP_RULES: &[&[Test]] = &[
 #[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
     &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)],
+      // For `syscall_buffer/`.
+      &[is(0, PR_SET_SECCOMP)], &[is(0, PR_SET_SYSCALL_USER_DISPATCH)],
       &[is(0, PR_SET_DUMPABLE), is(1, 0)]];
 /// The last rule is for emulated namespaces.
 const PRCTL_TRAP: Trap =
@@ -278,7 +282,8 @@ table! {
     (&[SYS_execve, SYS_execveat], file_stop(open::execve)),
     (&[SYS_exit, SYS_exit_group], stop(|_, _, _| Ok(PassThrough))),
     (&[SYS_prctl], Class::Emulate { trap: PRCTL_TRAP, handler: system::prctl, cost: STOP_COST }),
-    (&[SYS_fork, SYS_vfork, SYS_arch_prctl, SYS_personality, SYS_seccomp], Pass),
+    (&[SYS_seccomp], Class::Emulate { trap: WITH_NETWORK, handler: |_, _, _| Ok(PassThrough), cost: 0 }),
+    (&[SYS_fork, SYS_vfork, SYS_arch_prctl, SYS_personality], Pass),
 
     // Pids and tids.
     (&[SYS_getpid], stop(pids::getpid)),

@@ -1,6 +1,7 @@
 //! Memory that another process can change.
 //!
-//! It is accessed only by copying, so its content is input like any other, and no reference to it exists.
+//! It is accessed only by copying, so its content is input like any other, and no reference to it exists. As with
+//! `/proc/self/mem`, Rust's guarantees do not cover other ways to the same file, such as a second mapping.
 
 use std::io;
 use std::os::fd::{AsRawFd as _, BorrowedFd};

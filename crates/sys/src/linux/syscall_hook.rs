@@ -20,13 +20,16 @@ pub const CODE_BYTES: usize = 1 << 12;
 pub const LIMIT: usize = CODE_BYTES;
 /// A `u32`: how many calls the log has.
 pub const COUNT: usize = LIMIT + 4;
+/// A `u32`: the bits of the sockets that the calls in the log have written to.
+pub const WRITTEN: usize = COUNT + 4;
 /// Six `u64`, saved on entry: `rsp`, `r11`, `rax`, `rsi`, `rdi` and `rflags`.
-pub const SAVED: usize = COUNT + 4;
+pub const SAVED: usize = WRITTEN + 8;
 /// For each call, four `u64`: the address of its instruction, its number, its fd, and its length in the lower half and
 /// its result in the upper one.
-pub const LOG: usize = SAVED + 56;
-/// For each slot, eight `u32`: the fd, the bytes in its inbox, how many of these have been read, the room for writes,
-/// and flags. With zeros the hook declines all calls.
+pub const LOG: usize = SAVED + 48;
+/// For each slot, seven `u32`: the fd, the bytes in its inbox, how many of these have been read, the room for writes,
+/// flags, the bit of its socket, and the bit of the peer whose writes arrive at once, if any. With zeros the hook
+/// declines all calls.
 pub const SLOT_TABLE: usize = LOG + MAX_CALLS * ENTRY_BYTES;
 /// The size of a call in the log, and of a slot.
 pub const ENTRY_BYTES: usize = 32;
@@ -41,8 +44,6 @@ pub const TOTAL_BYTES: usize = OUTBOXES + MAX_CALLS * BOX_BYTES;
 pub const IS_COMPLETE: u32 = 1;
 /// A flag of a slot: the socket has `O_NONBLOCK`.
 pub const IS_NONBLOCKING: u32 = 2;
-/// A flag of a slot: a write arrives at once, so no call after it can be answered.
-pub const IS_LOCAL: u32 = 4;
 
 const HOOK_BYTES: usize = 640;
 const _: () = assert!(SLOT_TABLE + SLOTS * ENTRY_BYTES <= INBOXES);
@@ -71,6 +72,13 @@ unsafe extern "C" {
 std::arch::global_asm!(
     r#"
     .pushsection .rodata.splitbrain_syscall_hook, "a"
+    .set .Lslot_fd, 0
+    .set .Lslot_received, 4
+    .set .Lslot_consumed, 8
+    .set .Lslot_room, 12
+    .set .Lslot_flags, 16
+    .set .Lslot_bit, 20
+    .set .Lslot_peer_bit, 24
     .balign 8
     .globl splitbrain_syscall_hook
 splitbrain_syscall_hook:
@@ -90,6 +98,7 @@ splitbrain_syscall_hook:
     lea rsp, [rip + .Lhook + {saved} + 48]
     pushfq
 .Lhook_saved:
+    cld
     cmp ecx, [rip + .Lhook + {count}]
     jbe .Lhook_decline
     # The length must be from 1 to 2^30, and the buffer must end within user space.
@@ -106,7 +115,7 @@ splitbrain_syscall_hook:
     imul ecx, ecx, {entry_bytes}
     lea r11, [rip + .Lhook + {slot_table}]
     add r11, rcx
-    cmp edi, [r11]
+    cmp edi, [r11 + .Lslot_fd]
     jne .Lhook_decline
     cmp rax, {read}
     je .Lhook_read
@@ -122,17 +131,20 @@ splitbrain_syscall_hook:
     jne .Lhook_decline
 
 .Lhook_read:
-    mov eax, [r11 + 4]
-    sub eax, [r11 + 8]
+    mov eax, [r11 + .Lslot_received]
+    sub eax, [r11 + .Lslot_consumed]
     cmp eax, edx
     cmova eax, edx
     jae .Lhook_copy
-    test dword ptr [r11 + 16], {is_complete}
+    test dword ptr [r11 + .Lslot_flags], {is_complete}
     jz .Lhook_decline
+    mov edi, [r11 + .Lslot_peer_bit]
+    test edi, [rip + .Lhook + {written}]
+    jnz .Lhook_decline
     test eax, eax
     jnz .Lhook_copy
     mov rax, -{eagain}
-    test dword ptr [r11 + 16], {is_nonblocking}
+    test dword ptr [r11 + .Lslot_flags], {is_nonblocking}
     jnz .Lhook_log
     cmp qword ptr [rip + .Lhook + {saved} + 16], {recvfrom}
     jne .Lhook_decline
@@ -150,29 +162,28 @@ splitbrain_syscall_hook:
 .Lhook_copy:
     mov rdi, rsi
     imul ecx, ecx, {box_bytes} / {entry_bytes}
-    add ecx, [r11 + 8]
+    add ecx, [r11 + .Lslot_consumed]
     lea rsi, [rip + .Lhook + {inboxes}]
     add rsi, rcx
     mov ecx, eax
     rep movsb
-    add [r11 + 8], eax
+    add [r11 + .Lslot_consumed], eax
     jmp .Lhook_log
 
 .Lhook_write:
     cmp edx, {box_bytes}
     ja .Lhook_decline
-    cmp edx, [r11 + 12]
+    cmp edx, [r11 + .Lslot_room]
     ja .Lhook_decline
     imul ecx, [rip + .Lhook + {count}], {box_bytes}
     lea rdi, [rip + .Lhook + {outboxes}]
     add rdi, rcx
     mov ecx, edx
     rep movsb
-    sub [r11 + 12], edx
+    sub [r11 + .Lslot_room], edx
     mov eax, edx
-    test dword ptr [r11 + 16], {is_local}
-    jz .Lhook_log
-    mov dword ptr [rip + .Lhook + {limit}], 0
+    mov ecx, [r11 + .Lslot_bit]
+    or [rip + .Lhook + {written}], ecx
 
 .Lhook_log:
     imul ecx, [rip + .Lhook + {count}], {entry_bytes}
@@ -182,7 +193,7 @@ splitbrain_syscall_hook:
     mov [rsi], rcx
     mov rdi, [rip + .Lhook + {saved} + 16]
     mov [rsi + 8], rdi
-    mov edi, [r11]
+    mov edi, [r11 + .Lslot_fd]
     mov [rsi + 16], rdi
     mov [rsi + 24], edx
     mov [rsi + 28], eax
@@ -202,6 +213,7 @@ splitbrain_syscall_hook:
     "#,
     limit = const LIMIT,
     count = const COUNT,
+    written = const WRITTEN,
     saved = const SAVED,
     log = const LOG,
     slot_table = const SLOT_TABLE,
@@ -213,7 +225,6 @@ splitbrain_syscall_hook:
     hook_bytes = const HOOK_BYTES,
     is_complete = const IS_COMPLETE,
     is_nonblocking = const IS_NONBLOCKING,
-    is_local = const IS_LOCAL,
     read = const libc::SYS_read,
     write = const libc::SYS_write,
     sendto = const libc::SYS_sendto,
