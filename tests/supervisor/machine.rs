@@ -132,3 +132,12 @@ fn the_first_run_of_a_python_module_equals_the_second() {
     assert!(first.starts_with('['), "{first}");
     assert_eq!(output_of(directory.path(), &script), first);
 }
+
+#[needs(cc, ptrace)]
+#[test]
+fn an_undumpable_process_starts_children() {
+    let directory = directory_with(&["cc"], "undumpable.c");
+    // With `user`, the supervisor has no privileges even if root runs the test.
+    let script = "run \"sleep 9\" network=ip user=app\ncluster servers=1\nexec s1 \"./program\"\n";
+    assert_eq!(output_of(directory.path(), script), "forked, SIGTERM blocked: 0\nspawned\n");
+}

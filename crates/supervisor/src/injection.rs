@@ -53,8 +53,7 @@ impl Supervisor {
         if ![ENTRY_CODE, EXIT_CODE].contains(&code) || instruction == NULL {
             return Err(Errno::SRCH);
         }
-        let saved_mask = sigmask(tid.as_pid()).or(Err(Errno::SRCH))?;
-        set_sigmask(tid.as_pid(), u64::MAX).or(Err(Errno::SRCH))?;
+        let saved_mask = block_signals(tid)?;
         Ok(Injection {
             refusal: &self.host_refusal,
             threads: &self.tasks[thread.pid].threads,
@@ -68,6 +67,31 @@ impl Supervisor {
             taken_stops: Vec::new(),
         })
     }
+
+    /// Takes over a new process at its first stop, before it is registered.
+    pub fn inject_into_child(&self, pid: Pid) -> Result<Injection<'_>, Errno> {
+        let tid = Tid::leader_of(pid);
+        let saved_registers = Registers::of(tid).or(Err(Errno::SRCH))?;
+        Ok(Injection {
+            refusal: &self.host_refusal,
+            threads: &[],
+            pid,
+            tid,
+            instruction: saved_registers.rewound().0.rip,
+            saved_registers,
+            saved_mask: block_signals(tid)?,
+            was_at_entry: false,
+            is_at_entry: false,
+            taken_stops: Vec::new(),
+        })
+    }
+}
+
+/// Returns the previous mask.
+fn block_signals(tid: Tid) -> Result<u64, Errno> {
+    let mask = sigmask(tid.as_pid()).or(Err(Errno::SRCH))?;
+    set_sigmask(tid.as_pid(), u64::MAX).or(Err(Errno::SRCH))?;
+    Ok(mask)
 }
 
 impl Injection<'_> {

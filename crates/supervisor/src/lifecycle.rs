@@ -37,7 +37,7 @@ impl Supervisor {
         let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
         let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };
         if pid != parent {
-            let mut process = Process::new(pid, virtual_tid, self.clock.now())?;
+            let mut process = self.open_child(pid, virtual_tid)?;
             process.inherit(parent, &self.tasks[parent]);
             if has_flag(libc::CLONE_FILES) {
                 process.descriptors = Rc::clone(&self.tasks[parent].descriptors);
@@ -69,6 +69,17 @@ impl Supervisor {
             return Ok(None);
         }
         Ok(Some(return_from_clone(syscall, virtual_tid)))
+    }
+
+    /// The child of an undumpable process is undumpable too, so only root could open its memory.
+    fn open_child(&self, pid: Pid, virtual_pid: VirtualPid) -> io::Result<Process> {
+        match Process::new(pid, virtual_pid, self.clock.now()) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                self.inject_into_child(pid)?.syscall(libc::SYS_prctl, &[libc::PR_SET_DUMPABLE as u64, 1])?;
+                Process::new(pid, virtual_pid, self.clock.now())
+            }
+            result => result,
+        }
     }
 
     /// Wakes the thread that has created this process with `vfork`, if any.
