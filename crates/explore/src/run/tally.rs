@@ -117,7 +117,10 @@ impl Display for Tally {
             row(name, [sent, lost, late, duplicated, deaths])?;
         }
         write_counts(f, "events:", &self.events)?;
-        write_counts(f, "schedules that passed each check:", &self.checks)?;
+        // Only `verify` is counted, so "none" would read like a failure of a script that has other checks.
+        if !self.checks.is_empty() {
+            write_counts(f, "schedules that passed each check:", &self.checks)?;
+        }
         if !self.assertions.is_empty() {
             let never_held: Vec<_> = self.assertions.iter().filter(|(_, it)| it.schedules == 0).collect();
             writeln!(f, "assertions that never held: {} of {}", never_held.len(), self.assertions.len())?;
@@ -170,8 +173,7 @@ mod tests {
     fn a_tally_is_a_table() {
         let expected = "messages       sent       lost       late duplicated near crash\n\
                         type000           5          4          3          2          1\n\
-                        events: restarts 2\n\
-                        schedules that passed each check: none\n";
+                        events: restarts 2\n";
         assert_eq!(of_types(0..1).to_string(), expected);
     }
 }
