@@ -117,7 +117,7 @@ impl Display for Tally {
             row(name, [sent, lost, late, duplicated, deaths])?;
         }
         write_counts(f, "events:", &self.events)?;
-        // Only `verify` is counted, so "none" would read like a failure of a script that has other checks.
+        // Expectations are not counted, so "none" would read like a failure of a script that has only those.
         if !self.checks.is_empty() {
             write_counts(f, "schedules that passed each check:", &self.checks)?;
         }
