@@ -225,7 +225,7 @@ impl World {
     }
 
     /// Does something to a socket that forecasts do not cover.
-    fn disturb(&mut self, (node, socket): (usize, SocketId), draw: Draw) {
+    fn disturb(&mut self, node: usize, socket: SocketId, draw: Draw) {
         let (size, is_on) = (1 + draw.named("size").below(6_000) as usize, draw.named("on").below(2) as i32);
         match draw.below(200) {
             0 => _ = self.stacks[node].shut_down(socket, [SHUT_RD, SHUT_WR][is_on as usize]),
@@ -253,7 +253,8 @@ fn forecasts_hold_until_they_are_outdated() {
         let mut expectations = BTreeMap::new();
         for round in 0..100 {
             let draw = world.seed.named("calls").numbered(round);
-            world.disturb(sockets[draw.named("socket").below(4) as usize], draw);
+            let (node, socket) = sockets[draw.named("socket").below(4) as usize];
+            world.disturb(node, socket, draw);
             let stack = &mut world.stacks[SERVER];
             while let Some(socket) = stack.pop_outdated() {
                 expectations.remove(&socket);
