@@ -247,7 +247,7 @@ fn open(path: &Path) -> File {
 struct Shared(Rc<RefCell<File>>);
 
 impl Medium for Shared {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
+    fn read(&self, _offset: u64, _count: usize) -> io::Result<Vec<u8>> {
         Ok(Vec::new())
     }
 

@@ -9,7 +9,8 @@ use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{AnyInput, InputError, Program, Setup};
 use splitbrain_core::wire::Completion;
 use splitbrain_core::wire::disk::DiskOutput;
-use splitbrain_protocols::node::log::OpenedLog;
+use splitbrain_protocols::node::checkpoint::CheckpointOptions;
+use splitbrain_protocols::node::log::LogRecovery;
 use splitbrain_protocols::node::{NodeOutput, Shell, ShellError};
 
 use crate::bounds;
@@ -74,19 +75,22 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Starts a machine with the records of its earlier incarnations. Its first messages leave with the next
+    /// Starts a machine, which recovers from its `storage` if it is a server. Its first messages leave with the next
     /// [flush](Self::flush).
     ///
     /// # Errors
-    /// The log cannot be written, or the machine refuses the records in it.
+    /// The log is corrupt or cannot be written, or the machine refuses the records in it.
     pub fn start(
         clock: RealClock,
         program: &Program,
-        opened: Option<OpenedLog>,
+        storage: Option<(LogRecovery, CheckpointOptions)>,
         setup: Setup,
     ) -> Result<Self, ShellError> {
         let mut effects = Vec::new();
-        let mut shell = Shell::begin(program, opened, setup, clock.now(), &mut effects)?;
+        let mut shell = match storage {
+            Some((log, checkpoints)) => Shell::recover(program, log, checkpoints, &setup, clock.now(), &mut effects)?,
+            None => Shell::begin(program, None, setup, clock.now(), &mut effects)?,
+        };
         // The caller will count this incarnation in `founding.json`. The log has to contain it first.
         shell.sync()?;
         Ok(Self { clock, shell, timers: TimerQueue::default(), effects })
@@ -117,8 +121,8 @@ impl Engine {
     /// that have ended.
     ///
     /// # Errors
-    /// The machine refuses a timer, or the log cannot be written or synced. The node must stop then. Nothing was sent
-    /// that depends on unsynced records.
+    /// The machine refuses a timer or needs a damaged block, or the log cannot be written or synced. The node must stop
+    /// then. Nothing was sent that depends on unsynced records.
     pub fn flush(&mut self, peers: &mut Peers) -> Result<Vec<Completion>, ShellError> {
         let now = self.clock.now();
         while let Some(id) = self.timers.take_due(now) {
@@ -150,6 +154,8 @@ impl Engine {
             }
         }
         peers.push(self.clock.now());
+        // This comes last, so that no answer waits for it.
+        self.shell.maintain_checkpoint();
         Ok(completions)
     }
 }

@@ -1,5 +1,5 @@
-//! The directory of a server, with three files: `founding.json`, which names the owner of the directory and holds the
-//! founding record; `members.json`, which lists the [members](crate::members) under consensus; and the log.
+//! The directory of a server, with four files: `founding.json`, which names the owner of the directory and holds the
+//! founding record; `members.json`, which lists the [members](crate::members) under consensus; the log; and its checkpoint.
 //!
 //! The JSON files are replaced by a rename after the new file is synced, so a crash leaves the old file or the new one.
 //! They are written before the log exists. The members have their own file because earlier releases refuse unknown
@@ -15,7 +15,7 @@ use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
 use splitbrain_core::wire::disk::FileName;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::log::{
-    FolderError, LockedFolder, Log, LogError, LogOwner, OpenedLog, SyncedLogFile, sync_folder,
+    FolderError, LockedFolder, LogError, LogOwner, LogRecovery, SyncedLogFile, sync_folder,
 };
 
 use crate::founding::{DiskNumber, DiskStanding, Founding, Quorum};
@@ -27,6 +27,7 @@ use crate::system;
 const FORMAT: u32 = 1;
 const NAME: &str = "founding.json";
 const MEMBERS_NAME: &str = "members.json";
+const CHECKPOINT_NAME: &str = "checkpoint";
 
 /// The contents of `founding.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -307,13 +308,19 @@ impl ServerFolder {
     /// Opens the log of this server.
     ///
     /// # Errors
-    /// The log is corrupt, belongs to another server, or cannot be read or written.
-    pub fn open_log(&self) -> Result<OpenedLog, ServerFolderError> {
+    /// The log belongs to another server, or cannot be opened or read.
+    pub fn open_log(&self) -> Result<LogRecovery, ServerFolderError> {
         let file = FileName::log();
         let medium = SyncedLogFile::open(Rc::clone(&self.folder), file.as_str())?;
         let place = self.folder.path().join(file.as_str()).display().to_string();
         let owner = LogOwner::new(&self.file.protocol, &self.file.cluster, self.file.node);
-        Ok(Log::open(Box::new(medium), place, &owner)?)
+        Ok(LogRecovery::begin(Box::new(medium), place, &owner)?)
+    }
+
+    /// Returns the path of the checkpoint.
+    #[must_use]
+    pub fn checkpoint_path(&self) -> PathBuf {
+        self.folder.path().join(CHECKPOINT_NAME)
     }
 
     /// Returns the number of the incarnation that starts now. `has_log` says whether the log has records of an earlier

@@ -13,11 +13,14 @@ use std::path::Path;
 use std::rc::Rc;
 
 use splitbrain_core::base::{SystemError, Time};
-use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Program, Setup};
+use splitbrain_core::machine::{
+    AnyInput, AnyMachine, Checkpointed, DecodeError, InputError, Outputs, Payload, Program, Setup,
+};
 use splitbrain_core::trace::{MachineStart, RecordingLines};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_protocols::node::StepInput;
+use splitbrain_protocols::node::checkpoint::RecordObserver;
 
 use crate::options::RemarkPrinter;
 
@@ -26,6 +29,8 @@ use crate::options::RemarkPrinter;
 pub struct Recorder {
     /// The open file. `None` after a write has failed.
     file: Rc<RefCell<Option<Box<dyn io::Write>>>>,
+    /// The records that the machine has recovered before its first input, in hexadecimal.
+    recovered: Rc<RefCell<Vec<String>>>,
     remarks: RemarkPrinter,
 }
 
@@ -42,7 +47,14 @@ impl Recorder {
     /// Records to `file`. If a write fails, a remark is printed and the recording ends there.
     #[must_use]
     pub fn to(file: Box<dyn io::Write>, remarks: RemarkPrinter) -> Self {
-        Self { file: Rc::new(RefCell::new(Some(file))), remarks }
+        Self { file: Rc::new(RefCell::new(Some(file))), recovered: Rc::default(), remarks }
+    }
+
+    /// Returns a function that notes the records which a server recovers. A replay starts with all of them.
+    #[must_use]
+    pub fn record_observer(&self) -> RecordObserver {
+        let recovered = Rc::clone(&self.recovered);
+        Box::new(move |record| recovered.borrow_mut().push(const_hex::encode(record)))
     }
 
     /// Returns a program that runs the same machine and records it. `session` is the number of a client's session.
@@ -90,7 +102,13 @@ impl AnyMachine for RecordedMachine {
                 revision: Some(self.setup.protocol_options.revision),
                 setup: self.setup.clone(),
                 session: self.session,
-                records: records.iter().map(const_hex::encode).collect(),
+                records: self
+                    .recorder
+                    .recovered
+                    .take()
+                    .into_iter()
+                    .chain(records.iter().map(const_hex::encode))
+                    .collect(),
             })
         } else {
             self.lines.step(now, |line, node, header| StepInput::Input(input).write(line, node, header))
@@ -121,5 +139,9 @@ impl AnyMachine for RecordedMachine {
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         self.machine.inspect(question)
+    }
+
+    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        self.machine.as_checkpointed()
     }
 }

@@ -32,7 +32,8 @@ fn main() -> ExitCode {
 }
 
 fn serve(id: u32, arguments: ServerArguments) -> Result<Verdict, FatalError> {
-    let ServerArguments { id: _, cluster, listen, data, reads, prevote, found, debug, record } = arguments;
+    let ServerArguments { id: _, cluster, listen, data, checkpoint_every, reads, prevote, found, debug, record } =
+        arguments;
     let node = NodeName::server(id);
     let options = StandaloneOptions { shown_messages: debug.shown, recording: record, ..cluster.options(node)? };
     let address = options.cluster.address_of(node)?;
@@ -41,6 +42,7 @@ fn serve(id: u32, arguments: ServerArguments) -> Result<Verdict, FatalError> {
         listen: listen.map_or_else(|| Ok(address.clone()), |text| address.to_listen(&text))?,
         folder: data.unwrap_or_else(|| PathBuf::from(format!("data/server-{id}"))),
         quorum: if found { Quorum::Majority } else { Quorum::All },
+        checkpoint_bytes: u64::from(checkpoint_every) * 1024,
         protocol_options: ProtocolOptions {
             reads: ReadMode::named(&reads).expect(known),
             prevote: PreVoteMode::named(&prevote).expect(known),

@@ -3,19 +3,25 @@
 use std::fmt::Write as _;
 use std::rc::Rc;
 
+use crate::ledger::archive::BlockArchive;
 use crate::ledger::block::{Block, BlockRecord, RequestId};
 use crate::ledger::hash::{self, Hash};
 use crate::ledger::nonce::Nonce;
 use crate::store::Operation;
 
-/// A chain that grows at its end. All of it is in memory, about 300 bytes for each block, because machines cannot read
-/// their disk while they run.
+/// A chain that grows at its end. A block takes about 300 bytes of memory, until it is [evicted](Self::evict).
 ///
 /// Invariants: each block's `previous` is the hash of the block before, and the first has none. The nonce rule accepts
 /// each block's nonce.
 #[derive(Clone, Debug, Default)]
 pub struct Chain {
-    /// The blocks, which are shared with the messages that carry them.
+    /// The number of blocks before those in memory.
+    evicted: u64,
+    /// The hash of the last of them.
+    evicted_hash: Option<Hash>,
+    /// Reads the evicted blocks.
+    archive: Option<Rc<dyn BlockArchive>>,
+    /// The blocks in memory, which are shared with the messages that carry them.
     blocks: Vec<Rc<Block>>,
     proof: Proof,
     /// A buffer for the text of an operation. All blocks use the same one, which saves an allocation for each.
@@ -36,6 +42,34 @@ impl Chain {
     /// Creates a chain without blocks.
     pub fn new(proof: Proof) -> Self {
         Self { proof, ..Self::default() }
+    }
+
+    /// Makes an empty chain continue after `length` evicted blocks, of which the last has this hash.
+    ///
+    /// # Panics
+    /// If the chain has blocks.
+    pub fn resume(&mut self, length: u64, hash: Option<Hash>) {
+        assert_eq!(self.length(), 0, "only an empty chain can resume");
+        (self.evicted, self.evicted_hash) = (length, hash);
+    }
+
+    /// Sets where evicted blocks are read from.
+    pub fn set_archive(&mut self, archive: Rc<dyn BlockArchive>) {
+        self.archive = Some(archive);
+    }
+
+    /// Removes the blocks up to `height` from memory. They must be in the archive, and never be truncated.
+    pub fn evict(&mut self, height: u64) {
+        let count = self.index_after(height.max(self.evicted));
+        if let Some(last) = self.blocks.drain(..count).next_back() {
+            self.evicted += count as u64;
+            self.evicted_hash = Some(last.hash);
+        }
+    }
+
+    /// Returns the number of evicted blocks.
+    pub fn evicted(&self) -> u64 {
+        self.evicted
     }
 
     /// Appends a block with an operation, and returns the block's hash. The nonce is checked against the nonce rule.
@@ -66,11 +100,8 @@ impl Chain {
         if block.previous != expected {
             return Err(ChainError::Link { height, expected, found: block.previous });
         }
-        // A block that this process has checked is shared, and cannot have changed since.
-        if self.proof == Proof::Hashes && !block.checked.is_set() {
-            let text = write_text(&mut self.text, &block.operation);
-            check_proof(height, text, block.nonce, block.previous, block.hash)?;
-            block.checked.set();
+        if self.proof == Proof::Hashes {
+            check_block(&block, height, &mut self.text)?;
         }
         self.blocks.push(block);
         Ok(())
@@ -90,42 +121,85 @@ impl Chain {
     }
 
     /// Removes the blocks above the height `length`, and returns them in order.
+    ///
+    /// # Panics
+    /// If one of them is evicted.
     pub fn truncate(&mut self, length: u64) -> Vec<Rc<Block>> {
-        let length = usize::try_from(length).unwrap_or(usize::MAX).min(self.blocks.len());
-        self.blocks.split_off(length)
+        self.blocks.split_off(self.index_after(length))
     }
 
-    /// Returns the block at a height, from 1.
+    /// Returns the index in memory of the block that follows the first `skipped`, or else the end of the blocks.
+    fn index_after(&self, skipped: u64) -> usize {
+        let index = skipped.checked_sub(self.evicted).expect("evicted blocks are accessed only through `read`");
+        usize::try_from(index).unwrap_or(usize::MAX).min(self.blocks.len())
+    }
+
+    /// Returns the block at a height, from 1, if it is in memory.
     pub fn block(&self, height: u64) -> Option<&Rc<Block>> {
-        self.blocks.get(usize::try_from(height.checked_sub(1)?).ok()?)
+        self.blocks.get(usize::try_from(height.checked_sub(self.evicted + 1)?).ok()?)
     }
 
     /// Returns the blocks after the first `skipped`, in order.
+    ///
+    /// # Panics
+    /// If one of them is evicted.
     pub fn blocks_after(&self, skipped: u64) -> &[Rc<Block>] {
-        let start = usize::try_from(skipped).unwrap_or(usize::MAX).min(self.blocks.len());
-        &self.blocks[start..]
+        &self.blocks[self.index_after(skipped)..]
     }
 
     /// Returns the blocks after the first `skipped`, up to the height `end`.
+    ///
+    /// # Panics
+    /// If one of them is evicted.
     pub fn blocks_between(&self, skipped: u64, end: u64) -> &[Rc<Block>] {
-        let blocks = self.blocks_after(skipped);
-        let count = usize::try_from(end.saturating_sub(skipped)).unwrap_or(usize::MAX);
-        &blocks[..count.min(blocks.len())]
+        &self.blocks[self.index_after(skipped)..self.index_after(end.max(skipped))]
+    }
+
+    /// Returns the blocks after the first `skipped`, up to the height `end`, evicted or not. They end early at one that
+    /// the archive cannot read.
+    pub fn read(&self, skipped: u64, end: u64) -> impl Iterator<Item = Rc<Block>> + '_ {
+        (skipped..end).map_while(|before| self.read_one(before + 1))
+    }
+
+    fn read_one(&self, height: u64) -> Option<Rc<Block>> {
+        if (1..=self.evicted).contains(&height) {
+            self.archive.as_ref()?.block(height)
+        } else {
+            self.block(height).cloned()
+        }
+    }
+
+    /// Returns the hash of the block at a height, from 1.
+    pub fn hash_at(&self, height: u64) -> Option<Hash> {
+        if height == self.evicted { self.evicted_hash } else { self.read_one(height).map(|block| block.hash) }
     }
 
     fn last_hash(&self) -> Option<Hash> {
-        self.blocks.last().map(|block| block.hash)
+        self.blocks.last().map_or(self.evicted_hash, |block| Some(block.hash))
     }
 
     /// Returns the number of blocks.
     pub fn length(&self) -> u64 {
-        self.blocks.len() as u64
+        self.evicted + self.blocks.len() as u64
     }
 
     /// Returns the blocks after the first `skipped`, in the form in which they are shown.
     pub fn records_after(&self, skipped: u64) -> impl Iterator<Item = BlockRecord> + '_ {
-        (skipped + 1..).zip(self.blocks_after(skipped)).map(|(height, block)| block.record(height))
+        (skipped + 1..).zip(self.read(skipped, self.length())).map(|(height, block)| block.record(height))
     }
+}
+
+/// Checks the nonce and the hash of the block at a height, unless this process has done so. `text` is a buffer.
+///
+/// # Errors
+/// If the nonce is not the least that the nonce rule accepts, or the hash is not that of the block's content.
+pub fn check_block(block: &Block, height: u64, text: &mut String) -> Result<(), ChainError> {
+    // A block that this process has checked is shared, and cannot have changed since.
+    if !block.checked.is_set() {
+        check_proof(height, write_text(text, &block.operation), block.nonce, block.previous, block.hash)?;
+        block.checked.set();
+    }
+    Ok(())
 }
 
 /// Writes the canonical text of an operation into a buffer that is used again.

@@ -18,7 +18,7 @@ impl ChainDigest {
     /// Returns the digest of the first `length` blocks. `length` must not be less than in an earlier call.
     pub fn of(&self, chain: &Chain, length: u64) -> u128 {
         let (known, digest) = self.known.get();
-        let digest = chain.blocks_between(known, length).iter().fold(digest, |digest, block| extend(digest, block));
+        let digest = chain.read(known, length).fold(digest, |digest, block| extend(digest, &block));
         self.known.set((length, digest));
         digest
     }

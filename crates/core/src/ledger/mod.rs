@@ -9,6 +9,7 @@
 //!
 //! Deliberately missing: which operations become blocks, and when. Each protocol decides that.
 
+mod archive;
 pub mod block;
 pub mod chain;
 mod digest;
@@ -17,6 +18,7 @@ mod known;
 pub mod nonce;
 pub mod record;
 
+pub use archive::BlockArchive;
 pub use block::{Block, BlockRecord, Checked, RequestId};
 pub use chain::Chain;
 pub use chain::{ChainError, Proof};

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::base::NodeName;
-use crate::ledger::block::RequestId;
+use crate::ledger::block::{BlockRecord, RequestId};
 use crate::store::Operation;
 
 /// A request that waits for a decision.
@@ -77,6 +77,13 @@ impl EntryRecord {
                 Some(Under::Ballot(ballot)) => ballot.len(),
                 Some(Under::Term(_)) | None => 0,
             }
+    }
+}
+
+/// Converts a block of a chain to the decided entry that it is.
+impl From<BlockRecord> for EntryRecord {
+    fn from(BlockRecord { height, operation, client, request, .. }: BlockRecord) -> Self {
+        Self { height, request: RequestRecord { operation, client, request }, decided: true, under: None }
     }
 }
 

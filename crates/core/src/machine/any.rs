@@ -6,7 +6,7 @@ use std::convert::Infallible;
 
 use crate::base::{NodeName, Time};
 use crate::machine::payload::{DecodeError, Message, Payload, TextBody};
-use crate::machine::{Input, Machine, Outputs, Setup, Violation};
+use crate::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
 use crate::wire::control::{Control, Inspect, InspectOk};
 use crate::wire::envelope::expects_answer;
 use crate::wire::{Request, Response, StateChange};
@@ -92,6 +92,12 @@ pub trait AnyMachine {
     fn as_any(&self) -> Option<&dyn Any> {
         None
     }
+
+    /// Returns the machine itself, if it supports checkpoints.
+    #[doc(hidden)]
+    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        None
+    }
 }
 
 impl<M: Machine + 'static> AnyMachine for M {
@@ -134,6 +140,10 @@ impl<M: Machine + 'static> AnyMachine for M {
 
     fn as_any(&self) -> Option<&dyn Any> {
         Some(self)
+    }
+
+    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        self.checkpointed()
     }
 }
 

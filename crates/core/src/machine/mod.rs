@@ -11,12 +11,15 @@
 //! Deliberately missing: how records are stored, which is the task of `Shell` in splitbrain-protocols.
 
 mod any;
+mod checkpointed;
 mod outputs;
 mod payload;
 
 #[doc(hidden)]
 pub use any::Program;
 pub use any::{AnyInput, AnyMachine, InputError};
+#[doc(hidden)]
+pub use checkpointed::{BlocksInRecord, Checkpointed};
 pub use outputs::{Output, Outputs};
 pub use payload::{DecodeError, Message, Packet, Payload, SessionResponse, TextBody};
 
@@ -132,6 +135,12 @@ pub trait Machine {
 
     /// Returns a piece of the state, without changing it; `None` if this machine has no such part.
     fn inspect(&self, _question: &Inspect) -> Option<InspectOk> {
+        None
+    }
+
+    /// Returns the machine itself, if it supports checkpoints. Only standalone servers use them.
+    #[doc(hidden)]
+    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
         None
     }
 }

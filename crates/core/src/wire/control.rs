@@ -66,6 +66,11 @@ pub enum Revision {
     #[default]
     #[serde(rename = "2")]
     Latest,
+    /// The rules of standalone servers, which are those of `Latest` with bounded memory: a Multi-Paxos server that
+    /// receives a long log applies its decided pieces at once.
+    #[doc(hidden)]
+    #[serde(rename = "2-standalone")]
+    Standalone,
 }
 
 impl Revision {
@@ -81,6 +86,7 @@ impl Revision {
             Self::Initial => "0",
             Self::First => "1",
             Self::Latest => "2",
+            Self::Standalone => "2-standalone",
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use splitbrain_core::wire::disk::DiskOutput;
 use splitbrain_protocols::node::NodeOutput;
-use splitbrain_protocols::node::log::frame::{self, SECTOR_BYTES};
+use splitbrain_protocols::node::log::frame::SECTOR_BYTES;
+use splitbrain_protocols::node::log::recover_frames;
 
 use crate::planted::nodes::NodeBug;
 
@@ -31,14 +32,14 @@ impl NodeBug for KeepsTornRecords {
     }
 }
 
-/// The bytes of a frame that hold its checksum. [`frame`] describes the format.
+/// The bytes of a frame that hold its checksum. `node::log::frame` describes the format.
 const CHECKSUM: std::ops::Range<usize> = 4..8;
 /// The bytes of a frame that hold the length of its records.
 const LENGTH: std::ops::Range<usize> = 16..20;
 
 /// Appends zeros to a torn frame at the end of a log, and corrects the frame's checksum.
 fn complete_last_frame(log: &mut Vec<u8>) {
-    let Ok(recovered) = frame::recover(log) else { return };
+    let Ok(recovered) = recover_frames(log) else { return };
     let start = recovered.length;
     let Some(length) = log.get(start..).and_then(|torn| torn.get(LENGTH)?.try_into().ok()) else { return };
     let length = LENGTH.end + u32::from_le_bytes(length) as usize;
@@ -49,6 +50,8 @@ fn complete_last_frame(log: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_protocols::node::log::frame;
+
     use super::*;
 
     #[test]
@@ -57,9 +60,9 @@ mod tests {
         frame::write(0, &[b"whole".to_vec()], &mut log);
         frame::write(1, &[vec![7; 300]], &mut log);
         log.truncate(SECTOR_BYTES + 100);
-        assert_eq!(frame::recover(&log).unwrap().frames, 1);
+        assert_eq!(recover_frames(&log).unwrap().frames, 1);
         complete_last_frame(&mut log);
-        let records = frame::recover(&log).unwrap().records;
+        let records = recover_frames(&log).unwrap().records;
         assert_eq!((records.len(), &records[1][..76], &records[1][76..]), (2, &[7; 76][..], &[0; 224][..]));
         let whole = log.clone();
         complete_last_frame(&mut log);

@@ -1,7 +1,9 @@
 //! The data of one gossip server: for each key the write that won, the chain of the writes that won, and a digest.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use splitbrain_core::base::limits;
 use splitbrain_core::ledger::{Chain, ChainDigest, ChainError, Hash};
 use splitbrain_core::store::{StoreDigest, Value};
@@ -21,12 +23,22 @@ use crate::gossip::messages::GossipWrite;
 #[derive(Debug)]
 pub struct Replica {
     entries: BTreeMap<Value, GossipWrite>,
-    chain: Chain,
+    /// The chain.
+    pub chain: Chain,
     digest: Digest,
     /// Digests of the store and the chain as they are shown, for comparisons between servers. They do not cover stamps.
     shown_store: StoreDigest,
     shown_chain: ChainDigest,
     changes: StateChange,
+}
+
+/// A replica without its blocks.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ReplicaCheckpoint<'a> {
+    length: u64,
+    /// The hash of the last block.
+    hash: Option<Hash>,
+    entries: Vec<Cow<'a, GossipWrite>>,
 }
 
 impl Default for Replica {
@@ -75,9 +87,23 @@ impl Replica {
         Ok(Some(hash))
     }
 
-    /// Ends the recovery from records. Of the recovered writes only the digest and the length will be reported, because
-    /// a store of any size must fit into one line.
-    pub fn end_recovery(&mut self) {
+    /// Returns all that a restart needs.
+    pub fn checkpoint(&self) -> ReplicaCheckpoint<'_> {
+        let (length, entries) = (self.chain.length(), self.entries.values().map(Cow::Borrowed).collect());
+        ReplicaCheckpoint { length, hash: self.chain.hash_at(length), entries }
+    }
+
+    /// Restores a checkpoint in an empty replica. All blocks then count as evicted.
+    pub fn restore(&mut self, ReplicaCheckpoint { length, hash, entries }: ReplicaCheckpoint<'_>) {
+        self.chain.resume(length, hash);
+        self.entries = entries.into_iter().map(|entry| (entry.key.clone(), entry.into_owned())).collect();
+        self.digest = Digest(self.entries.values().map(digest_of).fold(0, u128::wrapping_add));
+        (self.changes.digest, self.changes.length) = (Some(self.digest), Some(length));
+    }
+
+    /// Reports only the digest and the length for the writes so far. Recovered writes are reported so, because a store of
+    /// any size must fit into one line.
+    pub fn omit_changed_values(&mut self) {
         self.changes.store.clear();
     }
 

@@ -1,6 +1,7 @@
 //! A gossip server: answers clients, and exchanges writes with the other servers.
 
 mod bugs;
+mod recovery;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
 use splitbrain_core::ledger::{ChainError, Hash, Nonce, RequestId};
-use splitbrain_core::machine::{Input, Machine, Outputs, Payload, Setup, Violation};
+use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Payload, Setup, Violation};
 
 use crate::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
 use crate::gossip::record::GossipRecord;
@@ -53,44 +54,6 @@ impl GossipServer {
             answered: BTreeMap::new(),
             stabilization: Stabilization::default(),
         }
-    }
-
-    /// Recovers from the records of earlier incarnations, and persists that another one begins.
-    fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
-        for (number, record) in (1..).zip(records) {
-            self.recover(record).map_err(|why| Violation(format!("record {number}: {why}")))?;
-        }
-        self.replica.end_recovery();
-        outputs.persist(GossipRecord::Life { incarnation: self.incarnation }.encode());
-        Ok(())
-    }
-
-    /// Applies a record. Nonces and hashes are checked again, so that a corrupt record is found before anybody sees its
-    /// data.
-    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
-        match GossipRecord::decode(record).map_err(|error| error.to_string())? {
-            GossipRecord::Life { incarnation } => {
-                // The setup may name a smaller incarnation than the disk does. No stamp must be issued twice.
-                let next = incarnation
-                    .next()
-                    .ok_or_else(|| format!("incarnation {} is already the maximum", incarnation.0))?;
-                self.incarnation = self.incarnation.max(next);
-            }
-            GossipRecord::Write { entry, hash } => {
-                entry.stamp.check()?;
-                match self.apply(&entry).map_err(|flaw| flaw.to_string())? {
-                    Some(made) if made == hash => {}
-                    Some(made) => {
-                        let operation = entry.operation();
-                        return Err(format!("the block of `{operation}` has hash {made}, expected {hash}"));
-                    }
-                    None => {
-                        return Err(format!("`{}` is not newer than the previous write to its key", entry.operation()));
-                    }
-                }
-            }
-        }
-        Ok(())
     }
 
     fn take_request(&mut self, from: NodeName, request: &Request, outputs: &mut Outputs) -> Result<(), Violation> {
@@ -234,6 +197,10 @@ impl Machine for GossipServer {
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         self.replica.inspect(question)
+    }
+
+    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        Some(self)
     }
 }
 

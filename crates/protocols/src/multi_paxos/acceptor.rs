@@ -5,13 +5,14 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
+use serde::{Deserialize, Serialize};
 use splitbrain_core::ledger::{Block, ChainError};
 use splitbrain_core::machine::Outputs;
 
 use crate::multi_paxos::ballot::Ballot;
-use crate::multi_paxos::messages::{Accept, AcceptedExtent};
+use crate::multi_paxos::messages::{Accept, AcceptedExtent, Decide};
 use crate::multi_paxos::record::PaxosRecord;
-use crate::replicated::{ReplicatedLog, ReplicatedRecord as _, split_at_height};
+use crate::replicated::{LogCheckpoint, ReplicatedLog, ReplicatedRecord as _, split_at_height};
 
 /// The acceptor of a server.
 ///
@@ -34,12 +35,42 @@ pub struct Acceptor {
     staged: Option<StagedLog>,
 }
 
-/// An incomplete log of a leader. `blocks` follow the first `base` blocks of this server's log.
+/// An acceptor without its decided blocks.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct AcceptorCheckpoint<'a> {
+    promised: Option<Ballot>,
+    accepted: Option<Ballot>,
+    has_copied: bool,
+    log: LogCheckpoint<'a>,
+}
+
+/// An incomplete log of a leader, which is taken over from `base`.
 #[derive(Debug)]
 struct StagedLog {
     ballot: Ballot,
     base: u64,
-    blocks: Vec<Rc<Block>>,
+    pending: PendingBlocks,
+}
+
+/// Blocks of another server's log that have arrived, and wait for the rest of that log.
+#[derive(Debug)]
+pub struct PendingBlocks {
+    /// How many blocks of this server's own log precede them.
+    pub skip: u64,
+    /// The blocks.
+    pub blocks: Vec<Rc<Block>>,
+}
+
+impl PendingBlocks {
+    /// Begins to collect the blocks after the first `skip`.
+    pub fn after(skip: u64) -> Self {
+        Self { skip, blocks: Vec::new() }
+    }
+
+    /// Returns the number of blocks that the next piece has to follow.
+    pub fn next(&self) -> u64 {
+        self.skip.saturating_add(self.blocks.len() as u64)
+    }
 }
 
 /// What an acceptor did with the blocks of a leader.
@@ -109,7 +140,7 @@ impl Acceptor {
     /// different blocks may share one.
     pub fn is_continued_by(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
         skip <= self.log.accepted()
-            && self.log.blocks_after(skip).starts_with(known)
+            && self.log.chain.read(skip, skip + known.len() as u64).eq(known.iter().cloned())
             && new.first().is_none_or(|first| first.previous == self.log.hash_at(skip + known.len() as u64))
     }
 
@@ -122,32 +153,79 @@ impl Acceptor {
     fn stage(&mut self, piece: &Accept, base: u64, outputs: &mut Outputs) -> Result<AcceptResult, ChainError> {
         let Accept { ballot, skip, ref blocks, more, .. } = *piece;
         let is_its = |staged: &StagedLog| (staged.ballot, staged.base) == (ballot, base);
-        let mut staged = self.staged.take().filter(is_its).unwrap_or(StagedLog { ballot, base, blocks: Vec::new() });
-        let next = base.saturating_add(staged.blocks.len() as u64);
+        let new = StagedLog { ballot, base, pending: PendingBlocks::after(base) };
+        let staged = self.staged.take().filter(is_its).unwrap_or(new);
+        let pending = &mut self.staged.insert(staged).pending;
+        let next = pending.next();
         if skip == base {
             // The leader begins again with the first piece.
-            staged.blocks.clear();
+            *pending = PendingBlocks::after(base);
         } else if skip != next {
             // The piece has arrived twice, or the one before it is missing.
-            let waits = (skip < next).then_some(AcceptResult::Staged(next));
-            self.staged = Some(staged);
-            return Ok(waits.unwrap_or(AcceptResult::Ignored));
+            return Ok(if skip < next { AcceptResult::Staged(next) } else { AcceptResult::Ignored });
         }
-        staged.blocks.extend_from_slice(blocks);
+        pending.blocks.extend_from_slice(blocks);
         if more {
-            let next = base.saturating_add(staged.blocks.len() as u64);
-            self.staged = Some(staged);
-            return Ok(AcceptResult::Staged(next));
+            return Ok(AcceptResult::Staged(pending.next()));
         }
+        let PendingBlocks { skip, blocks } = self.staged.take().expect("it was just inserted").pending;
         // More blocks of this server may have been decided in the meantime. The leader's log contains them, so they
         // stay.
-        let decided = self.log.decided().max(base);
-        let (known, new) = split_at_height(decided, base, &staged.blocks);
-        if !self.is_continued_by(base, known, new) {
+        let decided = self.log.decided().max(skip);
+        let (known, new) = split_at_height(decided, skip, &blocks);
+        if !self.is_continued_by(skip, known, new) {
             return Ok(AcceptResult::Ignored);
         }
         self.replace_after(ballot, decided, new, outputs)?;
         Ok(AcceptResult::Accepted)
+    }
+
+    /// Skips the rest of the staged log up to the blocks that this server has decided, if those reach further. A
+    /// transfer that begins again then does not repeat them. Returns the number of blocks that the next piece has to
+    /// follow, if that has changed.
+    pub fn skip_decided(&mut self) -> Option<u64> {
+        let decided = self.log.decided();
+        let staged = self.staged.as_mut().filter(|staged| staged.pending.next() < decided)?;
+        staged.pending = PendingBlocks::after(decided);
+        Some(decided)
+    }
+
+    /// [Applies](Self::apply_decided) the staged blocks that their leader has decided.
+    ///
+    /// # Errors
+    /// If the blocks are not a chain.
+    pub fn apply_decided_staged(&mut self, decide: Decide, outputs: &mut Outputs) -> Result<(), ChainError> {
+        let Some(mut staged) = self.staged.take_if(|staged| staged.ballot == decide.ballot) else { return Ok(()) };
+        self.apply_decided(&mut staged.pending, decide.length, outputs)?;
+        self.staged = Some(staged);
+        Ok(())
+    }
+
+    /// Moves the pending blocks up to the height `decided` into the log, because their sender has decided them. So a
+    /// long log does not have to fit into memory. Returns how many blocks were moved.
+    ///
+    /// # Errors
+    /// If the blocks are not a chain.
+    pub fn apply_decided(
+        &mut self,
+        pending: &mut PendingBlocks,
+        decided: u64,
+        outputs: &mut Outputs,
+    ) -> Result<usize, ChainError> {
+        let (blocks, _) = split_at_height(decided, pending.skip, &pending.blocks);
+        if blocks.is_empty() || !self.is_continued_by(pending.skip, &[], blocks) {
+            return Ok(0);
+        }
+        // The blocks before them are in the sender's log too, and so they are decided.
+        self.log.decide(pending.skip, |_, _| {});
+        if !self.copy_decided(pending.skip, blocks, outputs)? {
+            return Ok(0);
+        }
+        let count = blocks.len();
+        pending.blocks.drain(..count);
+        pending.skip += count as u64;
+        self.log.decide(pending.skip, |_, _| {});
+        Ok(count)
     }
 
     /// Replaces all blocks after the first `skip`, accepts the new ones under `ballot`, and persists them.
@@ -204,6 +282,22 @@ impl Acceptor {
             self.note_ballot(None);
         }
         Ok(true)
+    }
+
+    /// Returns all that a restart needs.
+    pub fn checkpoint(&self) -> AcceptorCheckpoint<'_> {
+        let Self { promised, accepted, has_copied, .. } = *self;
+        AcceptorCheckpoint { promised, accepted, has_copied, log: self.log.checkpoint() }
+    }
+
+    /// Restores a checkpoint in a new acceptor.
+    ///
+    /// # Errors
+    /// If its blocks are not a chain.
+    pub fn restore(&mut self, checkpoint: AcceptorCheckpoint<'_>) -> Result<(), String> {
+        let AcceptorCheckpoint { promised, accepted, has_copied, log } = checkpoint;
+        (self.promised, self.accepted, self.has_copied) = (promised, accepted, has_copied);
+        self.log.restore(log)
     }
 
     /// Applies a record of an earlier incarnation.

@@ -117,6 +117,10 @@ impl PaxosLeader {
         *is_decide_due = bytes > TRACKED_PIECE_BYTES && skip < log.decided() && self.revision > Revision::First;
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
+        // The follower keeps blocks in memory until it knows that they are decided.
+        if self.revision == Revision::Standalone && skip < log.decided() {
+            outputs.send_message(to, PaxosMessage::Decide(Decide { ballot: self.ballot, length: log.decided() }));
+        }
     }
 
     /// Persists the blocks that were proposed since the last flush, and sends them to the followers that were sent

@@ -1,11 +1,10 @@
 //! The role of a Multi-Paxos server, and its state while it prepares to lead.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::ledger::Block;
 
+use crate::multi_paxos::acceptor::PendingBlocks;
 use crate::multi_paxos::ballot::Ballot;
 use crate::multi_paxos::leader::PaxosLeader;
 use crate::multi_paxos::messages::{AcceptedExtent, Blocks, bytes_of};
@@ -53,18 +52,18 @@ pub struct Adoption {
     pub from: NodeName,
     /// How much the other server has accepted.
     pub extent: AcceptedExtent,
-    /// How many blocks of this server's own log stay.
-    pub skip: u64,
-    /// The blocks after those, as far as they have arrived.
-    pub blocks: Vec<Rc<Block>>,
+    /// The blocks after those of this server's own log that stay.
+    pub pending: PendingBlocks,
+    /// The number of blocks that have arrived.
+    pub come: usize,
     /// The number of blocks that had arrived when the last round ended; none if the adoption began later.
     pub come_before: Option<usize>,
 }
 
 impl Adoption {
-    /// Returns the number of blocks that the next piece has to follow.
-    pub fn next(&self) -> u64 {
-        self.skip + self.blocks.len() as u64
+    /// Begins to adopt the blocks of another server after the first `skip`.
+    pub fn begin(from: NodeName, extent: AcceptedExtent, skip: u64) -> Self {
+        Self { from, extent, pending: PendingBlocks::after(skip), come: 0, come_before: None }
     }
 }
 
@@ -73,11 +72,11 @@ impl Preparation {
     /// progress. Any majority of promises is as good as another.
     pub fn resume(&mut self, from: NodeName, piece: &Blocks) {
         let is_continued = |adoption: &Adoption| {
-            adoption.next() == piece.skip
-                && (!adoption.blocks.is_empty() || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
+            adoption.pending.next() == piece.skip
+                && (adoption.come > 0 || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
         };
         if piece.ballot == Some(self.ballot)
-            && self.adoption.as_ref().is_none_or(|adoption| adoption.blocks.is_empty())
+            && self.adoption.as_ref().is_none_or(|adoption| adoption.come == 0)
             && self.suspended.get(&from).is_some_and(is_continued)
         {
             self.adoption = self.suspended.remove(&from);

@@ -1,7 +1,7 @@
-//! A Multi-Paxos server: how it handles inputs, its part in client requests, and its recovery.
+//! A Multi-Paxos server: how it handles inputs, and its part in client requests.
 //!
-//! [`elections`] contains how it becomes the leader, and [`replication`] the log of a follower. [`PaxosLeader`] does
-//! the work of a leader.
+//! [`elections`] contains how it becomes the leader, [`replication`] the log of a follower, and [`recovery`] its
+//! restart. [`PaxosLeader`] does the work of a leader.
 //!
 //! A read without a block needs a confirmation of the leader's ballot. A server that confirms the ballot has promised
 //! no greater one. Blocks that are decided under a greater ballot were accepted by a majority that had promised it, so
@@ -10,6 +10,7 @@
 
 mod bugs;
 mod elections;
+mod recovery;
 mod replication;
 #[cfg(test)]
 mod tests;
@@ -20,22 +21,20 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
-use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
 
 use crate::messages::check_term;
 use crate::multi_paxos::acceptor::Acceptor;
 use crate::multi_paxos::ballot::Ballot;
 use crate::multi_paxos::election::Election;
 use crate::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage, PaxosPull};
-use crate::multi_paxos::record::PaxosRecord;
 use crate::multi_paxos::role::PaxosRole;
 pub use crate::multi_paxos::server::bugs::PaxosBug;
+use crate::multi_paxos::server::recovery::RecordedState;
 use splitbrain_core::wire::control::{Control, Inspect, InspectOk, Revision};
 use splitbrain_core::wire::{ServerRole, StateChange};
 
-use crate::replicated::{
-    ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
-};
+use crate::replicated::{ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, TransitTable};
 
 #[cfg(doc)]
 use crate::multi_paxos::leader::PaxosLeader;
@@ -63,6 +62,7 @@ pub struct PaxosServer {
     /// Whether this server is a learner, which never promises, accepts, counts for a majority or leads. It is one for
     /// good if its disk was lost, and until it restarts if a majority contradicts the blocks that it has decided.
     is_learner: bool,
+    recorded: RecordedState,
     /// The acknowledgement that the next flush sends to the leader.
     acknowledgement: Option<(NodeName, Accepted)>,
     requests: ClientRequests<PaxosMessage>,
@@ -92,6 +92,7 @@ impl PaxosServer {
             acceptor: Acceptor::new(ReplicatedLog::new(proof)),
             role: PaxosRole::Follower,
             is_learner: false,
+            recorded: RecordedState::default(),
             acknowledgement: None,
             requests: ClientRequests::new(setup),
             heard: BTreeMap::new(),
@@ -106,39 +107,6 @@ impl PaxosServer {
     /// Returns how many blocks this server has decided.
     pub fn decided(&self) -> u64 {
         self.acceptor.log.decided()
-    }
-
-    fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
-        let (incarnation, mut greatest_own) = (self.incarnation, 0);
-        let recover = |record| self.recover(record, &mut greatest_own);
-        let is_disk_lost = recover_records(incarnation, records, recover, outputs)?;
-        self.is_learner |= is_disk_lost;
-        self.acceptor.log.end_recovery();
-        // The others must not elect this server for a ballot of an earlier incarnation.
-        if incarnation > Incarnation(0) {
-            self.election.recover(greatest_own, self.acceptor.promised);
-        }
-        self.begin_round(outputs);
-        Ok(())
-    }
-
-    /// Applies a record of an earlier incarnation, and raises `greatest_own` to the number of a ballot of this server.
-    fn recover(&mut self, record: PaxosRecord<'_>, greatest_own: &mut u64) -> Result<(), String> {
-        match record {
-            PaxosRecord::Life => {}
-            PaxosRecord::Learner => self.is_learner = true,
-            PaxosRecord::Raised { number } => *greatest_own = number.max(*greatest_own),
-            PaxosRecord::Promise { ballot } => {
-                if ballot.server == self.members.own {
-                    *greatest_own = ballot.number.max(*greatest_own);
-                }
-                self.acceptor.promised = Some(ballot);
-            }
-            PaxosRecord::Accept { ballot, skip, decided, blocks } => {
-                self.acceptor.recover(ballot, skip, decided, &blocks)?;
-            }
-        }
-        Ok(())
     }
 
     fn handle_message(
@@ -178,7 +146,7 @@ impl PaxosServer {
                 PaxosRole::Leader(leader) => leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs),
                 PaxosRole::Preparing(_) | PaxosRole::Follower => {}
             },
-            PaxosMessage::Decide(decide) => self.handle_decide(*decide),
+            PaxosMessage::Decide(decide) => self.handle_decide(from, *decide, outputs)?,
             PaxosMessage::Forward(forward) => {
                 let leadership = self.role.leadership(self.election.leader());
                 self.requests.handle_forward(forward, &mut self.acceptor.log, &leadership, outputs);
@@ -367,5 +335,9 @@ impl Machine for PaxosServer {
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         let under = |_height| self.acceptor.accepted.map(|ballot| Under::Ballot(ballot.to_string()));
         Some(ServerView { under, queue: self.requests.iter(), log: &self.acceptor.log }.inspect(question))
+    }
+
+    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        Some(self)
     }
 }

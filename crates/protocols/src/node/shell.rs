@@ -15,7 +15,8 @@ use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::control::{Init, Inspect, InspectOk};
 use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
-use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, Medium, OpenedLog};
+use crate::node::checkpoint::{CheckpointOptions, Checkpointer, RecoveryError};
+use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, LogRecovery, Medium, OpenedLog};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
 
 /// The place of a node's log in a simulation.
@@ -83,6 +84,8 @@ pub enum ShellError {
 pub struct Shell {
     /// The machine. Its inputs must go through the shell, which collects the outputs.
     pub machine: Box<dyn AnyMachine>,
+    /// Only standalone servers have checkpoints. This is dropped before the log, which keeps the directory locked.
+    pub(super) checkpointer: Option<Checkpointer>,
     /// Keeps the machine's records. Clients have no log, nor have servers without a directory.
     log: Option<Log>,
     /// What the machine has emitted since the last flush.
@@ -126,7 +129,8 @@ impl Shell {
     ) -> Result<Self, ShellError> {
         let (log, records) = opened.map(|OpenedLog { log, records, .. }| (log, records)).unzip();
         let records = records.unwrap_or_default();
-        let mut shell = Self { machine: (program.machine)(setup), log, outputs: Outputs::default() };
+        let mut shell =
+            Self { machine: (program.machine)(setup), checkpointer: None, log, outputs: Outputs::default() };
         match (shell.step(now, AnyInput::Start { records: &records }, effects), &shell.log) {
             // The first input consists of the log's records, so the error names the log.
             (Err(ShellError::Input(source)), Some(log)) => {
@@ -134,6 +138,29 @@ impl Shell {
             }
             (result, _) => result.map(|()| shell),
         }
+    }
+
+    /// Starts the machine of a standalone server from its checkpoint and its log.
+    ///
+    /// # Errors
+    /// The log is corrupt or cannot be read or written, or the machine refuses its records.
+    pub fn recover(
+        program: &Program,
+        mut log: LogRecovery,
+        checkpoints: CheckpointOptions,
+        setup: &Setup,
+        now: Time,
+        effects: &mut Vec<NodeOutput>,
+    ) -> Result<Self, ShellError> {
+        let recovered = Checkpointer::recover(checkpoints, &mut log, || (program.machine)(setup.clone()));
+        let (checkpointer, machine) = recovered.map_err(|error| match error {
+            RecoveryError::Log(error) => ShellError::Log(error),
+            RecoveryError::Record(why) => ShellError::Records { place: log.contents.place.clone(), source: why.into() },
+        })?;
+        let (log, _cut) = log.finish()?;
+        let mut shell = Self { machine, checkpointer: Some(checkpointer), log: Some(log), outputs: Outputs::default() };
+        shell.step(now, AnyInput::Start { records: &[] }, effects)?;
+        Ok(shell)
     }
 
     /// Gives one input to the machine, and appends what the machine emits to `effects`.
@@ -164,9 +191,11 @@ impl Shell {
     /// sync covers them all.
     ///
     /// # Errors
-    /// The log cannot be written. Then nothing is sent that depends on the lost records.
+    /// The log cannot be written, or the machine needed an old block that is damaged. The node must stop then, and
+    /// nothing is sent that depends on the lost data.
     pub fn flush(&mut self, effects: &mut Vec<NodeOutput>) -> Result<(), ShellError> {
         self.machine.flush(&mut self.outputs);
+        self.check_archive()?;
         let Self { outputs, log, .. } = self;
         let (records, outputs) = outputs.drain_records();
         if let Some(log) = log {
@@ -198,6 +227,22 @@ impl Shell {
     /// The disk failed. The node must stop, because it is unknown what is on the disk.
     pub fn sync(&mut self) -> Result<(), ShellError> {
         Ok(self.log.as_mut().map_or(Ok(()), Log::sync)?)
+    }
+
+    /// Evicts old blocks from memory, and writes a checkpoint if one is due. All inputs must have been flushed and synced.
+    pub fn maintain_checkpoint(&mut self) {
+        if let (Some(checkpointer), Some(log)) = (&mut self.checkpointer, &self.log) {
+            checkpointer.maintain(&mut *self.machine, log.end());
+        }
+    }
+
+    /// Checks that all old blocks could be read which the machine has needed since the last call. An inspection must be
+    /// followed by this, because it ends early at a damaged block.
+    ///
+    /// # Errors
+    /// A block is damaged, or the log cannot be read.
+    pub fn check_archive(&self) -> Result<(), LogError> {
+        self.checkpointer.as_ref().map_or(Ok(()), Checkpointer::check_archive)
     }
 
     /// Sets whether the disk has space. While it is full, appends to the log fail.

@@ -3,12 +3,14 @@
 //! The first entry of each term is a no-op, and terms only grow along a log. The positions of the no-ops therefore
 //! determine the term of every entry, and how many blocks there are before it.
 
+use serde::{Deserialize, Serialize};
+
 use crate::raft::messages::LogPosition;
 
 /// The terms of a log's entries. Indices begin at 1. Index 0, before all entries, has term 0.
 ///
 /// Invariant: the terms and the indices of `starts` ascend.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryTerms {
     /// The position of each term's no-op.
     starts: Vec<LogPosition>,

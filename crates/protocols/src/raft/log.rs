@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
+use serde::{Deserialize, Serialize};
 use splitbrain_core::base::limits;
 use splitbrain_core::ledger::{Block, ChainError, RequestId};
 use splitbrain_core::machine::Outputs;
@@ -10,7 +11,7 @@ use splitbrain_core::machine::Outputs;
 use crate::raft::entry_terms::EntryTerms;
 use crate::raft::messages::{LogPosition, RaftEntry};
 use crate::raft::record::RaftRecord;
-use crate::replicated::{OperationResult, ReplicatedLog, ReplicatedRecord as _};
+use crate::replicated::{LogCheckpoint, OperationResult, ReplicatedLog, ReplicatedRecord as _};
 
 /// A server's log. The indices of entries begin at 1.
 ///
@@ -23,6 +24,14 @@ pub struct RaftLog {
     /// The blocks among the entries. A leader appends to them directly.
     pub blocks: ReplicatedLog,
     terms: EntryTerms,
+    commit: u64,
+}
+
+/// A log without its committed blocks.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RaftLogCheckpoint<'a> {
+    blocks: LogCheckpoint<'a>,
+    terms: Cow<'a, EntryTerms>,
     commit: u64,
 }
 
@@ -107,14 +116,14 @@ impl RaftLog {
     /// Returns the entries after the first `skip`, up to the index `end`.
     pub fn entries(&self, skip: u64, end: u64) -> impl Iterator<Item = RaftEntry> + '_ {
         // The blocks are stored without the no-ops, which are inserted here.
-        let mut blocks = self.blocks.blocks_after(self.terms.height_at(skip)).iter();
+        let mut blocks = self.blocks.chain.read(self.terms.height_at(skip), self.blocks.accepted());
         let mut term = self.terms.at(skip);
         (skip + 1..=end.min(self.length())).map(move |index| {
             if self.terms.begins_at(index) {
                 term = self.terms.at(index);
                 RaftEntry { term, block: None }
             } else {
-                RaftEntry { term, block: blocks.next().map(Rc::clone) }
+                RaftEntry { term, block: blocks.next() }
             }
         })
     }
@@ -197,6 +206,20 @@ impl RaftLog {
             self.blocks.decide(self.terms.height_at(index), on_decided);
             self.commit = index;
         }
+    }
+
+    /// Returns all that a restart needs.
+    pub fn checkpoint(&self) -> RaftLogCheckpoint<'_> {
+        RaftLogCheckpoint { blocks: self.blocks.checkpoint(), terms: Cow::Borrowed(&self.terms), commit: self.commit }
+    }
+
+    /// Restores a checkpoint in an empty log.
+    ///
+    /// # Errors
+    /// If its blocks are not a chain.
+    pub fn restore(&mut self, checkpoint: RaftLogCheckpoint<'_>) -> Result<(), String> {
+        (self.terms, self.commit) = (checkpoint.terms.into_owned(), checkpoint.commit);
+        self.blocks.restore(checkpoint.blocks)
     }
 
     /// Applies a record of an earlier incarnation: `entries` follow the first `skip`, and the first `commit` entries

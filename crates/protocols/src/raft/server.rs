@@ -1,10 +1,11 @@
-//! A Raft server: how it handles inputs, its part in client requests, and its recovery.
+//! A Raft server: how it handles inputs, and its part in client requests.
 //!
-//! [`elections`] contains how it becomes the leader, and [`replication`] the log of a follower. [`RaftLeader`] does the
-//! work of a leader.
+//! [`elections`] contains how it becomes the leader, [`replication`] the log of a follower, and [`recovery`] its
+//! restart. [`RaftLeader`] does the work of a leader.
 
 mod bugs;
 mod elections;
+mod recovery;
 mod replication;
 #[cfg(test)]
 mod tests;
@@ -13,21 +14,18 @@ pub mod under_test;
 
 use splitbrain_core::base::{Draw, Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
-use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
 
 use crate::messages::check_term;
 use crate::raft::leader::{HEARTBEATS_IN_A_TIMEOUT, HeartbeatResult, RaftLeader};
 use crate::raft::log::RaftLog;
 use crate::raft::messages::{AppendOk, RaftMessage};
-use crate::raft::record::RaftRecord;
 use crate::raft::role::RaftRole;
 pub use crate::raft::server::bugs::RaftBug;
 use splitbrain_core::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
 use splitbrain_core::wire::{ServerRole, StateChange};
 
-use crate::replicated::{
-    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
-};
+use crate::replicated::{ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, TransitTable};
 
 /// The timer after which a server that hears no leader stands for election.
 const ELECTION: &str = "election";
@@ -66,6 +64,8 @@ pub struct RaftServer {
     leader_heard_at: Time,
     /// Whether this server's disk was lost. If so, it never again votes, counts for a majority or leads.
     is_learner: bool,
+    /// Whether earlier incarnations have left records.
+    has_records: bool,
     /// The acknowledgement that the next flush sends to the leader.
     acknowledgement: Option<(NodeName, AppendOk)>,
     requests: ClientRequests<RaftMessage>,
@@ -99,6 +99,7 @@ impl RaftServer {
             leader: None,
             leader_heard_at: Time(0),
             is_learner: false,
+            has_records: false,
             acknowledgement: None,
             requests: ClientRequests::new(setup),
             forwarded_at: Time(0),
@@ -111,24 +112,6 @@ impl RaftServer {
     /// Returns how many blocks this server has decided.
     pub fn decided(&self) -> u64 {
         self.log.blocks.decided()
-    }
-
-    fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
-        let is_disk_lost = recover_records(self.incarnation, records, |record| self.recover(record), outputs)?;
-        self.is_learner |= is_disk_lost;
-        self.log.blocks.end_recovery();
-        self.restart_election_timer(outputs);
-        Ok(())
-    }
-
-    fn recover(&mut self, record: RaftRecord<'_>) -> Result<(), String> {
-        match record {
-            RaftRecord::Life => {}
-            RaftRecord::Learner => self.is_learner = true,
-            RaftRecord::Term { term, vote } => (self.term, self.vote) = (term, vote),
-            RaftRecord::Append { skip, commit, entries } => self.log.recover(skip, commit, &entries)?,
-        }
-        Ok(())
     }
 
     fn handle_message(
@@ -375,6 +358,10 @@ impl Machine for RaftServer {
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         let under = |height| Some(Under::Term(self.log.term_of_block(height)));
         Some(ServerView { under, queue: self.requests.iter(), log: &self.log.blocks }.inspect(question))
+    }
+
+    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+        Some(self)
     }
 }
 

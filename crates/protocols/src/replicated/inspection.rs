@@ -69,7 +69,7 @@ where
     /// Returns the accepted blocks after the first `skip`, each marked as decided or not.
     fn entries(self, skip: u64) -> impl Iterator<Item = EntryRecord> {
         let Self { log, under, .. } = self;
-        (skip + 1..).zip(log.chain.blocks_after(skip)).map(move |(height, block)| {
+        (skip + 1..).zip(log.chain.read(skip, log.accepted())).map(move |(height, block)| {
             let decided = height <= log.decided();
             let request = RequestRecord::of(&block.request, &block.operation);
             EntryRecord { height, request, decided, under: if decided { None } else { under(height) } }

@@ -1,5 +1,8 @@
 //! A log of accepted blocks, of which a prefix is decided.
 
+mod checkpoint;
+
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use splitbrain_core::base::limits;
@@ -11,6 +14,7 @@ use splitbrain_core::wire::request::{CompareAndSetOk, ReadOk, WriteOk};
 use splitbrain_core::wire::{Digest, ErrorBody, ErrorCode, Response, StateChange};
 use xxhash_rust::xxh3::xxh3_128;
 
+pub(crate) use crate::replicated::log::checkpoint::LogCheckpoint;
 use crate::replicated::request_table::{Place, RequestTable};
 use crate::replicated::store::{OperationResult, Store};
 
@@ -22,14 +26,16 @@ use crate::replicated::store::{OperationResult, Store};
 /// 3. No request is in the log twice.
 #[derive(Debug, Default)]
 pub struct ReplicatedLog {
-    pub(super) chain: Chain,
+    pub(crate) chain: Chain,
     /// Computes the digest of the decided blocks for [`chain_summary`](Self::chain_summary).
     chain_digest: ChainDigest,
     decided: u64,
     requests: RequestTable,
     pub(super) store: Store,
-    /// The result of each decided block.
+    /// The result of each decided block in memory.
     results: Vec<OperationResult>,
+    /// The results of the evicted blocks that hold the last request of a client, by height. It may ask again.
+    evicted_results: BTreeMap<u64, OperationResult>,
     /// How many decided blocks [`take_changes`](Self::take_changes) has reported.
     reported: u64,
     /// Whether the recovered blocks are still to be reported.
@@ -86,12 +92,12 @@ impl ReplicatedLog {
     /// Returns the blocks after the first `skipped`, up to the height `end`, as many as fit into one message, and
     /// whether there are more.
     pub fn piece(&self, skipped: u64, end: u64) -> (Vec<Rc<Block>>, bool) {
-        limits::piece(self.chain.blocks_between(skipped, end).iter().cloned(), |block| block.encoded_bytes())
+        limits::piece(self.chain.read(skipped, end), |block| block.encoded_bytes())
     }
 
     /// Returns the hash of the block at a height, if there is one. Heights begin at 1, so there is none at 0.
     pub fn hash_at(&self, height: u64) -> Option<Hash> {
-        self.chain.block(height).map(|block| block.hash)
+        self.chain.hash_at(height)
     }
 
     /// Returns whether a request is new to the log, has a block there, or is outdated.
@@ -107,7 +113,10 @@ impl ReplicatedLog {
 
     /// Returns the result of the block at a height, if that block is decided.
     pub fn outcome(&self, height: u64) -> Option<&OperationResult> {
-        self.results.get(usize::try_from(height.checked_sub(1)?).ok()?)
+        match height.checked_sub(self.chain.evicted() + 1) {
+            Some(index) => self.results.get(usize::try_from(index).ok()?),
+            None => self.evicted_results.get(&height),
+        }
     }
 
     /// Returns the result of a get of `key` after all decided blocks.

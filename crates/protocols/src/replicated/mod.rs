@@ -35,11 +35,11 @@ pub use inspection::ReportedStatus as Report;
 pub use inspection::ServerView as Beside;
 
 pub(crate) use client_requests::ClientRequests;
-pub(crate) use log::split_at_height;
+pub(crate) use log::{LogCheckpoint, split_at_height};
 pub(crate) use members::Members;
 pub(crate) use messages::{Forward, ReadIndex, ReadIndexOk};
 pub(crate) use progress::{Progress, reached_by_majority};
 pub(crate) use read_confirmations::{Leadership, ReadConfirmations};
 #[doc(hidden)]
 pub use record::ReplicatedRecord;
-pub(crate) use record::recover_records;
+pub(crate) use record::{begin_incarnation, decode_record};

@@ -1,4 +1,4 @@
-//! The records on a replicated server's disk, and the recovery from them when a server starts.
+//! The records on a replicated server's disk.
 //!
 //! A record is a tag and its fields, as `postcard` writes them. Each incarnation begins with a record, so that the next
 //! one can tell a new disk from a lost one. A server that has lost its disk may have voted or promised before, and must
@@ -7,7 +7,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use splitbrain_core::base::Incarnation;
-use splitbrain_core::machine::{Outputs, Violation};
+use splitbrain_core::machine::Outputs;
 
 /// About how many bytes a record takes, without its entries.
 const BYTES_BESIDE_ENTRIES: usize = 32;
@@ -42,26 +42,23 @@ pub trait ReplicatedRecord: Serialize + DeserializeOwned {
     }
 }
 
-/// Applies the records of earlier incarnations in order, and persists that another one begins. Returns whether the disk
-/// was lost before.
-///
-/// # Errors
-/// If a record cannot be decoded, or does not continue those before it.
-pub fn recover_records<R: ReplicatedRecord>(
+/// Decodes a record, with the reason in words if that fails.
+pub fn decode_record<R: ReplicatedRecord>(bytes: &[u8]) -> Result<R, String> {
+    R::decode(bytes).map_err(|error| format!("cannot decode it: {error}"))
+}
+
+/// Persists that another incarnation begins. `has_records` says whether earlier ones have left any. Returns whether the
+/// disk was lost.
+pub fn begin_incarnation<R: ReplicatedRecord>(
     incarnation: Incarnation,
-    records: &[Vec<u8>],
-    mut apply: impl FnMut(R) -> Result<(), String>,
+    has_records: bool,
     outputs: &mut Outputs,
-) -> Result<bool, Violation> {
-    for (number, record) in (1..).zip(records) {
-        let record = R::decode(record).map_err(|error| format!("cannot decode it: {error}"));
-        record.and_then(&mut apply).map_err(|why| Violation(format!("record {number}: {why}")))?;
-    }
+) -> bool {
     // Every incarnation persists a record. A later one that finds none has therefore lost its disk.
-    let is_disk_lost = incarnation > Incarnation(0) && records.is_empty();
+    let is_disk_lost = incarnation > Incarnation(0) && !has_records;
     if is_disk_lost {
         outputs.persist(R::LEARNER.encode());
     }
     outputs.persist(R::LIFE.encode());
-    Ok(is_disk_lost)
+    is_disk_lost
 }

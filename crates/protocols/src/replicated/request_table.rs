@@ -86,6 +86,21 @@ impl RequestTable {
         };
     }
 
+    /// Returns the last decided request of each client, with the height of its block.
+    pub fn last_decided(&self) -> impl Iterator<Item = (RequestId, u64)> + use<> {
+        let mut table = self.clone();
+        while !table.before.is_empty() {
+            table.remove_last();
+        }
+        let request = |(client, Last { session, sequence, height })| (RequestId { client, session, sequence }, height);
+        table.last.into_iter().map(request)
+    }
+
+    /// Notes the last decided request of a client, from a checkpoint.
+    pub fn restore(&mut self, RequestId { client, session, sequence }: RequestId, height: u64) {
+        self.last.insert(client, Last { session, sequence, height });
+    }
+
     /// Forgets all requests, although their blocks stay. A server that does this applies repeated requests again, so
     /// only a planted bug calls it.
     pub fn forget(&mut self) {

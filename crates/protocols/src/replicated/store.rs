@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use splitbrain_core::store::{Operation, StoreDigest, Value};
 use splitbrain_core::wire::Digest;
 use splitbrain_core::wire::control::PartSummary;
@@ -9,12 +10,12 @@ use splitbrain_core::wire::control::PartSummary;
 /// The keys of a store with their values.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
-    values: BTreeMap<Value, Value>,
+    pub(super) values: BTreeMap<Value, Value>,
     digest: StoreDigest,
 }
 
 /// The result of an operation at its place in the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperationResult {
     /// A put has written its value.
     Written,

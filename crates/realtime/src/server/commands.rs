@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 
 use tokio::sync::{mpsc, oneshot};
 
+use crate::engine::Engine;
 use crate::frame::{Frame, PeerLink};
 use crate::nomination::Nominee;
 use crate::server::RunningServer;
-use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::base::{NodeName, Verdict, limits};
+use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part};
+use splitbrain_protocols::node::log::LogError;
 
 /// A command, as a function that the server's thread calls.
 pub(super) type ServerTask = Box<dyn FnOnce(&mut RunningServer) + Send>;
@@ -35,14 +38,29 @@ impl RunningServer {
         self.verdict = Some(verdict);
     }
 
-    /// Returns all entries of a part of the machine's state. The machine returns them in pieces of limited size.
+    /// Returns the next decided blocks after the first `skip`, up to the height `end`: so few that reading them does not
+    /// hold up the server.
+    /// They end before a block that is damaged or cannot be read, and the error follows. The server can continue.
+    pub fn blocks(&mut self, skip: u64, end: u64) -> (Vec<BlockRecord>, Result<(), LogError>) {
+        let Some(Engine { shell, .. }) = &mut self.engine else { return (Vec::new(), Ok(())) };
+        let chain = shell.machine.as_checkpointed().expect("all built-in servers support checkpoints").chain();
+        let records = (skip + 1..).zip(chain.read(skip, end)).map(|(height, block)| block.record(height));
+        (limits::piece(records, BlockRecord::encoded_bytes).0, shell.check_archive())
+    }
+
+    /// Returns the entries of a part of the machine's state after the first `skip`. They must all be in memory.
     ///
     /// # Errors
     /// The protocol has no such part, or the cluster is not founded. The reason is given in words.
-    pub fn inspect<T>(&self, part: Part, entries: impl Fn(InspectOk) -> Option<Vec<T>>) -> Result<Vec<T>, String> {
+    pub fn inspect<T>(
+        &self,
+        part: Part,
+        skip: u64,
+        entries: impl Fn(InspectOk) -> Option<Vec<T>>,
+    ) -> Result<Vec<T>, String> {
         let mut all = Vec::new();
         loop {
-            let question = Inspect { msg_id: 0, part, skip: all.len() as u64 };
+            let question = Inspect { msg_id: 0, part, skip: skip + all.len() as u64 };
             let piece = self.engine.as_ref().and_then(|engine| engine.shell.machine.inspect(&question));
             let piece = piece.ok_or_else(|| self.nothing_to_show())?;
             let has_more = piece.more;

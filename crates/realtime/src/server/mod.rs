@@ -18,9 +18,10 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{AnyInput, Payload, Setup};
-use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Revision, Timeouts};
 use splitbrain_core::wire::{Digest, ServerRole, StateChange};
 use splitbrain_protocols::node;
+use splitbrain_protocols::node::checkpoint::CheckpointOptions;
 use tokio::sync::mpsc;
 
 use crate::bounds;
@@ -49,6 +50,8 @@ pub struct ServerOptions {
     pub quorum: Quorum,
     /// The variant of reads and elections, if the protocol has several.
     pub protocol_options: ProtocolOptions,
+    /// The least growth of the log between two checkpoints, in bytes.
+    pub checkpoint_bytes: u64,
 }
 
 /// Runs a server until it is told to leave. `begun` gets the handle for its console when the server listens.
@@ -108,6 +111,7 @@ fn who_can_join(address: &ServerAddress, place: SocketAddr) -> Option<String> {
 pub struct RunningServer {
     options: StandaloneOptions,
     protocol_options: ProtocolOptions,
+    checkpoint_bytes: u64,
     remarks: RemarkPrinter,
     recorder: Option<Recorder>,
     clock: RealClock,
@@ -136,7 +140,7 @@ impl RunningServer {
         server: ServerOptions,
         remarks: RemarkPrinter,
     ) -> Result<Self, FatalError> {
-        let ServerOptions { folder: path, listen, quorum, protocol_options } = server;
+        let ServerOptions { folder: path, listen, quorum, protocol_options, checkpoint_bytes } = server;
         // The directory comes first: a refused start must not leave a recording behind.
         let folder = ServerFolder::open(&path, &options, quorum)?;
         let recorder =
@@ -159,7 +163,8 @@ impl RunningServer {
         peers.dial(&options.cluster, |other| other < own);
         let founders = folder.standing().map(|standing| Founders::new(own, &options.cluster, standing, quorum));
         let mut server = Self {
-            protocol_options,
+            protocol_options: ProtocolOptions { revision: Revision::Standalone, ..protocol_options },
+            checkpoint_bytes,
             recorder,
             clock: RealClock::begin(),
             peers,
@@ -313,13 +318,20 @@ impl RunningServer {
     /// Starts the machine with the records on the disk.
     fn start_machine(&mut self) -> Result<(), FatalError> {
         let StandaloneOptions { node, cluster, protocol, delay, .. } = &self.options;
+        let remarks = Rc::clone(&self.remarks);
+        let checkpoints = CheckpointOptions {
+            path: self.folder.checkpoint_path(),
+            interval_bytes: self.checkpoint_bytes,
+            on_error: Box::new(move |error| remarks(&format!("warning: {error}"))),
+            on_record: self.recorder.as_ref().map(Recorder::record_observer),
+        };
         let mut program = node::server(protocol);
         if let Some(recorder) = self.recorder.take() {
             program = recorder.record(program, None, protocol.name);
         }
         let is_founder = self.founders.as_ref().is_none_or(Founders::is_founder);
-        let opened = self.folder.open_log()?;
-        let has_log = !opened.records.is_empty();
+        let log = self.folder.open_log()?;
+        let has_log = log.has_records();
         let incarnation = self.folder.incarnation(is_founder, has_log);
         let setup = Setup {
             name: *node,
@@ -329,7 +341,7 @@ impl RunningServer {
             timeouts: Timeouts::for_delay(*delay),
             protocol_options: self.protocol_options,
         };
-        self.engine = Some(Engine::start(self.clock, &program, Some(opened), setup)?);
+        self.engine = Some(Engine::start(self.clock, &program, Some((log, checkpoints)), setup)?);
         // Messages of the new incarnation leave with the next flush, so its number is on the disk before other nodes
         // know of it.
         self.folder.begin_life(incarnation)?;

@@ -3,10 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Parser;
+use splitbrain_core::base::whole_number;
 use splitbrain_core::wire::control::{PreVoteMode, ReadMode};
 use splitbrain_sim::experiment::HELP_WIDTH;
 
 use crate::console::{self, ClusterArguments, DebugArguments};
+
+/// The longest interval between checkpoints: a GiB of log takes about half a minute to read.
+const MAX_CHECKPOINT_KIB: u64 = 1024 * 1024;
 
 /// Run one server of a replicated key-value store, with an interactive console.
 ///
@@ -33,6 +37,10 @@ pub struct ServerArguments {
     /// it is set]
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
+    /// Write a checkpoint whenever the log has grown by this many KiB, or by twice the size of the last checkpoint if that
+    /// is more. A restart reads only the log after the checkpoint
+    #[arg(long, value_name = "KIB", default_value_t = 4096, requires = "id", allow_negative_numbers = true, value_parser = whole_number::<u32>(1..=MAX_CHECKPOINT_KIB))]
+    pub checkpoint_every: u32,
     /// How the leader serves a `get` request. `chain` commits the request to the replicated log (the blockchain), like
     /// a write. `index` uses ReadIndex: the leader reads its local store after a majority has confirmed its leadership
     #[arg(long, value_name = "WAY", value_parser = ReadMode::names(), default_value = "chain")]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use nix::sys::signal::{Signal, raise};
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::ledger::{BlockRecord, EntryRecord};
 use splitbrain_core::wire::control::{InspectOk, Part};
 use splitbrain_core::wire::printed::{self, CutDirection};
 use splitbrain_realtime::engine::FatalError;
@@ -24,7 +25,7 @@ pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<V
     let (node, printer) = (options.node, console.printer.clone());
     let result = server::serve(options, server, printer.remarks(), move |server| {
         let printer = console.printer.clone();
-        console.attend(ServerConsole { node, server, printer })
+        console.attend(ServerConsole { node, server, printer, has_met_damage: false })
     });
     // From now on remarks are written at once. One that waits for the next prompt would be lost.
     terminal.restore();
@@ -39,6 +40,8 @@ struct ServerConsole {
     node: NodeName,
     server: ServerHandle,
     printer: Printer,
+    /// Whether blocks could not be printed because the log is damaged.
+    has_met_damage: bool,
 }
 
 impl ConsoleNode for ServerConsole {
@@ -68,6 +71,8 @@ impl ConsoleNode for ServerConsole {
     }
 
     fn leave(&mut self, verdict: Verdict) {
+        // A program that has read the printed chain must not take it for the whole chain.
+        let verdict = if self.has_met_damage { verdict.max(Verdict::Environment) } else { verdict };
         // The server may have left already.
         let _ = self.server.ask(move |server| server.leave(verdict));
     }
@@ -100,11 +105,14 @@ impl ServerConsole {
     }
 
     /// Returns the lines that show a part of the server's state, or the reason if it has no such part. Returns `None`
-    /// if the server has left.
-    fn show(&self, shown: ShownState) -> Option<Result<Vec<String>, String>> {
+    /// if the server has left. Decided blocks are printed at once instead, because they may not fit into memory.
+    fn show(&mut self, shown: ShownState) -> Option<Result<Vec<String>, String>> {
         Some(match shown {
-            ShownState::Blockchain => self.entries(Part::Chain, |piece| piece.chain)?.map(|blocks| as_lines(&blocks)),
-            ShownState::Log => self.entries(Part::Log, |piece| piece.log)?.map(|entries| as_lines(&entries)),
+            ShownState::Blockchain => match self.server.ask(|server| server.depth())? {
+                Ok(depth) => self.print_blocks(depth, |block| block.to_string())?.map(|()| Vec::new()),
+                Err(why) => Err(why),
+            },
+            ShownState::Log => self.show_log()?,
             ShownState::Queue => self.entries(Part::Queue, |piece| piece.queue)?.map(|requests| as_lines(&requests)),
             ShownState::Depth => self.server.ask(|server| server.depth())?.map(|depth| vec![depth.to_string()]),
             ShownState::Store => {
@@ -122,13 +130,48 @@ impl ServerConsole {
         })
     }
 
+    /// Prints the decided entries of the log, and returns the lines of the others.
+    fn show_log(&mut self) -> Option<Result<Vec<String>, String>> {
+        // Undecided entries may change, so they are taken in the same turn as the number of decided ones.
+        let snapshot = self.server.ask(|server| {
+            let decided = server.depth()?;
+            Ok((decided, server.inspect(Part::Log, decided, |piece| piece.log)?))
+        })?;
+        Some(match snapshot {
+            Ok((decided, undecided)) => {
+                self.print_blocks(decided, |block| EntryRecord::from(block).to_string())?.map(|()| as_lines(&undecided))
+            }
+            Err(why) => Err(why),
+        })
+    }
+
+    /// Prints the first `count` blocks, piece by piece, while the server goes on.
+    fn print_blocks(&mut self, count: u64, line: fn(BlockRecord) -> String) -> Option<Result<(), String>> {
+        let mut printed = 0;
+        while printed < count {
+            let (blocks, read) = self.server.ask(move |server| server.blocks(printed, count))?;
+            printed += blocks.len() as u64;
+            let lines: Vec<_> = blocks.into_iter().map(line).collect();
+            if !lines.is_empty()
+                && let Err(error) = self.printer.answer(&lines.join("\n"))
+            {
+                return Some(Err(error.to_string()));
+            }
+            if let Err(error) = read {
+                self.has_met_damage = true;
+                return Some(Err(format!("error: {error}")));
+            }
+        }
+        Some(Ok(()))
+    }
+
     /// Asks the server for all entries of a part of its state.
     fn entries<T: Send + 'static>(
         &self,
         part: Part,
         entries: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Option<Result<Vec<T>, String>> {
-        self.server.ask(move |server| server.inspect(part, entries))
+        self.server.ask(move |server| server.inspect(part, 0, entries))
     }
 }
 

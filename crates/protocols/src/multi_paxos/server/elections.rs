@@ -8,6 +8,7 @@ use splitbrain_core::ledger::Block;
 use splitbrain_core::machine::{Outputs, Violation};
 use splitbrain_core::wire::control::Revision;
 
+use crate::multi_paxos::acceptor::PendingBlocks;
 use crate::multi_paxos::ballot::Ballot;
 use crate::multi_paxos::election::{Candidate, ElectionResult};
 use crate::multi_paxos::leader::PaxosLeader;
@@ -201,10 +202,9 @@ impl PaxosServer {
         }
         // Of logs of two leaders only the decided prefix is certain to be equal.
         let skip = if own.is_part_of_one_log_with(&extent) { own.length } else { own.decided };
-        let begun =
-            preparation.suspended.remove(&from).filter(|begun| !begun.blocks.is_empty() && begun.extent == extent);
-        let adoption = begun.unwrap_or(Adoption { from, extent, skip, blocks: Vec::new(), come_before: None });
-        let pull = PaxosPull { ballot: Some(preparation.ballot), skip: adoption.next() };
+        let begun = preparation.suspended.remove(&from).filter(|begun| begun.come > 0 && begun.extent == extent);
+        let adoption = begun.unwrap_or(Adoption::begin(from, extent, skip));
+        let pull = PaxosPull { ballot: Some(preparation.ballot), skip: adoption.pending.next() };
         preparation.adoption = Some(adoption);
         outputs.send_message(from, PaxosMessage::Pull(pull));
         Ok(())
@@ -223,22 +223,23 @@ impl PaxosServer {
         let Some(adoption) = preparation.adoption.as_mut().filter(|adoption| adoption.from == from) else {
             return Ok(());
         };
-        let next = adoption.next();
+        let pending = &mut adoption.pending;
+        let next = pending.next();
         if preparation.ballot != ballot || piece.skip != next {
             // The piece has arrived twice, or belongs to an earlier adoption.
             return Ok(());
         }
-        let own = self.acceptor.log.hash_at(adoption.skip);
-        let last = adoption.blocks.last().map_or(own, |last| Some(last.hash));
+        let own = self.acceptor.log.hash_at(pending.skip);
+        let last = pending.blocks.last().map_or(own, |last| Some(last.hash));
         if piece.blocks.first().is_some_and(|first| first.previous != last) {
-            if !adoption.blocks.is_empty() {
+            if !pending.blocks.is_empty() {
                 // The other server's log has changed since the last piece.
                 return self.give_up_adoption(from, outputs);
             }
-            if adoption.skip > self.acceptor.log.decided() {
+            if pending.skip > self.acceptor.log.decided() {
                 // The logs differ after the decided prefix of this server. Adopt everything after that.
-                adoption.skip = self.acceptor.log.decided();
-                let pull = PaxosPull { ballot: Some(ballot), skip: adoption.skip };
+                pending.skip = self.acceptor.log.decided();
+                let pull = PaxosPull { ballot: Some(ballot), skip: pending.skip };
                 outputs.send_message(from, PaxosMessage::Pull(pull));
                 return Ok(());
             }
@@ -246,13 +247,14 @@ impl PaxosServer {
             self.leave_elections();
             return Ok(());
         }
-        adoption.blocks.extend_from_slice(&piece.blocks);
+        pending.blocks.extend_from_slice(&piece.blocks);
+        adoption.come += piece.blocks.len();
         if piece.more {
-            let pull = PaxosPull { ballot: Some(ballot), skip: next + piece.blocks.len() as u64 };
-            outputs.send_message(from, PaxosMessage::Pull(pull));
-            return Ok(());
+            outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: Some(ballot), skip: pending.next() }));
+            return self.apply_decided_adopted(outputs);
         }
-        let Some(Adoption { extent, skip, blocks, .. }) = preparation.adoption.take() else { return Ok(()) };
+        let Some(Adoption { extent, pending, .. }) = preparation.adoption.take() else { return Ok(()) };
+        let PendingBlocks { skip, blocks } = pending;
         // More blocks of this server may have been decided in the meantime.
         let decided = self.acceptor.log.decided().max(skip);
         let (known, new) = split_at_height(decided, skip, &blocks);
@@ -261,6 +263,21 @@ impl PaxosServer {
             return Ok(());
         }
         self.become_leader(from, extent, decided, new, outputs)
+    }
+
+    /// Moves the adopted blocks that their sender has decided into this server's log.
+    fn apply_decided_adopted(&mut self, outputs: &mut Outputs) -> Result<(), Violation> {
+        let (PaxosRole::Preparing(preparation), Revision::Standalone) = (&mut self.role, self.revision) else {
+            return Ok(());
+        };
+        let Some(Adoption { from, extent, pending, .. }) = &mut preparation.adoption else { return Ok(()) };
+        let moved = self.acceptor.apply_decided(pending, extent.decided, outputs);
+        if moved.map_err(|error| invalid_blocks(*from, &error))? > 0 {
+            // Both describe the log that this server had before.
+            preparation.promises.insert(self.members.own, self.acceptor.extent());
+            preparation.suspended.clear();
+        }
+        Ok(())
     }
 
     /// Makes this server a learner, because a majority contradicts the blocks that it has decided. A disk has lost
@@ -326,7 +343,7 @@ impl PaxosServer {
             outputs.send_message(other, PaxosMessage::Prepare(prepare));
         }
         let Some(adoption) = &mut preparation.adoption else { return Ok(()) };
-        let come = adoption.blocks.len();
+        let come = adoption.come;
         if adoption.come_before.replace(come) != Some(come) {
             return Ok(());
         }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{Outputs, Violation};
+use splitbrain_core::wire::control::Revision;
 
 use crate::multi_paxos::acceptor::AcceptResult;
 use crate::multi_paxos::messages::{Accept, Accepted, Blocks, Decide, PaxosMessage, PaxosPull};
@@ -25,7 +26,10 @@ impl PaxosServer {
         }
         match self.acceptor.accept(accept, outputs).map_err(|error| invalid_blocks(from, &error))? {
             AcceptResult::Ignored => {}
-            AcceptResult::Staged(skip) => {
+            AcceptResult::Staged(mut skip) => {
+                if self.revision == Revision::Standalone {
+                    skip = self.acceptor.skip_decided().unwrap_or(skip);
+                }
                 outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: Some(ballot), skip }));
             }
             AcceptResult::Accepted => {
@@ -39,13 +43,21 @@ impl PaxosServer {
         Ok(())
     }
 
-    pub(super) fn handle_decide(&mut self, decide: Decide) {
+    pub(super) fn handle_decide(
+        &mut self,
+        from: NodeName,
+        decide: Decide,
+        outputs: &mut Outputs,
+    ) -> Result<(), Violation> {
         // Blocks that were accepted under another ballot may not be those that this leader has decided.
         if self.acceptor.accepted == Some(decide.ballot) {
             // Some of the decided blocks may still be in transit.
             let length = decide.length.min(self.acceptor.log.accepted());
             self.acceptor.log.decide(length, |_, _| {});
+        } else if self.revision == Revision::Standalone {
+            self.acceptor.apply_decided_staged(decide, outputs).map_err(|error| invalid_blocks(from, &error))?;
         }
+        Ok(())
     }
 
     pub(super) fn handle_pull(&mut self, from: NodeName, pull: PaxosPull, outputs: &mut Outputs) {

@@ -56,7 +56,7 @@ impl ProtocolUnderTest for MultiPaxos {
         ServerState {
             promises: PaxosPromises { promised: acceptor.promised, accepted: acceptor.accepted },
             decided: usize::try_from(acceptor.log.decided()).expect("a few blocks"),
-            log: acceptor.log.blocks_after(0).to_vec(),
+            log: acceptor.log.chain.read(0, acceptor.log.accepted()).collect(),
             role,
         }
     }

@@ -7,18 +7,19 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
 use crate::node::log::folder::{FolderError, LockedFolder};
 
 /// A file that holds a log.
 pub trait Medium {
-    /// Returns the whole log.
+    /// Returns `count` bytes of the log from `offset`, or fewer at its end.
     ///
     /// # Errors
     /// The file cannot be read.
-    fn read(&mut self) -> io::Result<Vec<u8>>;
+    fn read(&self, offset: u64, count: usize) -> io::Result<Vec<u8>>;
 
     /// Writes at the end of the log.
     ///
@@ -44,6 +45,9 @@ pub trait Medium {
         Preamble::default()
     }
 }
+
+/// The file of an open log, which is appended to at its end while older parts are read.
+pub(super) type SharedMedium = Rc<RefCell<Box<dyn Medium>>>;
 
 /// What precedes a log in its file: a record of how much was synced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,10 +79,8 @@ impl LogFile {
 }
 
 impl Medium for LogFile {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.file.read_to_end(&mut bytes)?;
-        Ok(bytes)
+    fn read(&self, offset: u64, count: usize) -> io::Result<Vec<u8>> {
+        read_range(&self.file, offset, count)
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -92,6 +94,15 @@ impl Medium for LogFile {
     fn sync(&mut self) -> io::Result<()> {
         self.file.sync_data()
     }
+}
+
+/// Returns `count` bytes of a file from `offset`, or fewer at its end.
+pub(super) fn read_range(file: &File, offset: u64, count: usize) -> io::Result<Vec<u8>> {
+    // The count may come from a damaged header, so it must not decide how much memory is taken.
+    let left = usize::try_from(file.metadata()?.len().saturating_sub(offset)).unwrap_or(usize::MAX);
+    let mut bytes = vec![0; count.min(left)];
+    file.read_exact_at(&mut bytes, offset)?;
+    Ok(bytes)
 }
 
 /// A node's directory in memory, as a map from names to contents. Clones share their files: the node and the master
@@ -133,8 +144,11 @@ impl MemoryMedium {
 }
 
 impl Medium for MemoryMedium {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        Ok(self.with(|bytes| bytes.clone()))
+    fn read(&self, offset: u64, count: usize) -> io::Result<Vec<u8>> {
+        Ok(self.with(|bytes| {
+            let rest = usize::try_from(offset).ok().and_then(|offset| bytes.get(offset..)).unwrap_or_default();
+            rest[..count.min(rest.len())].to_vec()
+        }))
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {

@@ -7,22 +7,30 @@
 //! In virtual time the master decides what a loss of power destroys, and then truncates the file. So a sync is only
 //! reported there. In real time the node syncs the file itself ([`Log::sync`]).
 //!
-//! Deliberately missing: compaction, because chains keep all their blocks.
+//! Deliberately missing: compaction, because chains keep all their blocks. A [checkpoint](super::checkpoint) saves
+//! reading them.
 
 mod folder;
 pub mod frame;
 mod medium;
+mod reader;
 mod synced;
 
 pub use folder::{FolderError, LockedFolder, sync_folder};
 pub use medium::{LogFile, Medium, MemoryFolder, MemoryMedium, Preamble};
+pub use reader::{Corrupt, FrameEnd, FrameReader, Recovered, recover_frames};
 pub use synced::SyncedLogFile;
 
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
+
+use crate::node::log::frame::FrameHeader;
+use crate::node::log::medium::SharedMedium;
 
 /// The version of the log's format. Logs of other versions are refused.
 const FORMAT: u32 = 1;
@@ -82,7 +90,7 @@ pub enum LogProblem {
     },
     /// A frame before the end of the log is corrupt.
     #[error("{0}. Nothing was changed; restore the file from a backup, or use an empty data directory")]
-    Corrupt(frame::Corrupt),
+    Corrupt(Corrupt),
     /// The end of the log is missing or damaged, although it was synced.
     #[error(
         "the log was synced up to offset {synced}, but is intact only up to offset {whole}: its end has been truncated \
@@ -93,6 +101,20 @@ pub enum LogProblem {
         synced: u64,
         /// The end of the last good frame, as an offset in the file.
         whole: u64,
+    },
+    /// Blocks before the checkpoint cannot be read back.
+    #[error(
+        "{} damaged: {why}. Nothing of that was served; restore the file from a backup, or use an empty data \
+         directory",
+        if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
+    )]
+    DamagedBlocks {
+        /// The height of the first block that cannot be read.
+        first: u64,
+        /// The height of the last one.
+        last: u64,
+        /// What is wrong with them.
+        why: String,
     },
     /// The log belongs to another node.
     #[error(
@@ -114,15 +136,13 @@ pub enum LogProblem {
 
 /// An open log.
 pub struct Log {
-    medium: Box<dyn Medium>,
+    medium: SharedMedium,
     /// The name of the log in errors.
     pub(super) place: String,
     /// While the disk is full, appends fail.
     pub(super) space: DiskSpace,
-    /// The sequence number of the next frame.
-    frames: u64,
-    /// The length of the log, in bytes.
-    length: u64,
+    /// The end of the last frame.
+    end: FrameEnd,
     /// The records of the next frame.
     records: Vec<Vec<u8>>,
     /// The record that names the owner, until the first frame is written.
@@ -147,41 +167,18 @@ impl Log {
     /// # Errors
     /// The log is corrupt, belongs to another node, or cannot be read.
     pub fn open(medium: Box<dyn Medium>, place: String, owner: &LogOwner) -> Result<OpenedLog, LogError> {
-        let (space, records, frame) = (DiskSpace::Space, Vec::new(), Vec::new());
-        let mut log = Self { medium, place, space, frames: 0, length: 0, records, founding: None, frame };
-        match log.recover(owner) {
-            Ok((records, cut)) => Ok(OpenedLog { log, records, cut }),
-            Err(problem) => Err(LogError { place: log.place, problem }),
+        let (mut recovery, mut records) = (LogRecovery::begin(medium, place, owner)?, Vec::new());
+        while let Some(more) = recovery.next_frame()? {
+            records.extend(more);
         }
+        let (log, cut) = recovery.finish()?;
+        Ok(OpenedLog { log, records, cut })
     }
 
-    /// Reads the records, and cuts off a torn write at the end of the file.
-    fn recover(&mut self, owner: &LogOwner) -> Result<(Vec<Vec<u8>>, Option<DiskOutput>), LogProblem> {
-        let bytes = self.medium.read().map_err(LogProblem::Unreadable)?;
-        let Preamble { length: preamble, synced } = self.medium.preamble();
-        let corrupt = |corrupt: frame::Corrupt| LogProblem::Corrupt(corrupt.behind(preamble));
-        let frame::Recovered { mut records, frames, length } = frame::recover(&bytes).map_err(corrupt)?;
-        // Without this check, the file of a user would count as a torn write, and would be cut off.
-        if frames == 0 && !frame::may_be_torn(&bytes) {
-            return Err(LogProblem::Unknown);
-        }
-        (self.frames, self.length) = (frames, length as u64);
-        // The owner is written with the first records, so that opening a log changes nothing.
-        if records.is_empty() {
-            self.founding = Some(serde_json::to_vec(owner).expect("an owner is representable in JSON"));
-        } else {
-            check_owner(&records.remove(0), owner)?;
-        }
-        // A torn write was not synced yet. If a part is missing that was synced, the file was damaged afterwards.
-        if self.length < synced {
-            return Err(LogProblem::CutShort { synced: preamble + synced, whole: preamble + self.length });
-        }
-        if length == bytes.len() {
-            return Ok((records, None));
-        }
-        let attempt = "remove a torn write from";
-        self.medium.truncate(self.length).map_err(|source| LogProblem::Unwritable { attempt, source })?;
-        Ok((records, Some(DiskOutput::Truncate { file: FileName::log(), length: self.length })))
+    /// Returns the end of the last frame.
+    #[must_use]
+    pub fn end(&self) -> FrameEnd {
+        self.end
     }
 
     /// Adds a record to the next frame.
@@ -200,16 +197,15 @@ impl Log {
         // The owner is the first record of the first frame.
         self.records.splice(0..0, self.founding.take());
         self.frame.clear();
-        frame::write(self.frames, &self.records, &mut self.frame);
+        frame::write(self.end.frames(), &self.records, &mut self.frame);
         let result = match self.space {
-            DiskSpace::Space => self.medium.append(&self.frame),
+            DiskSpace::Space => self.medium.borrow_mut().append(&self.frame),
             DiskSpace::Full => Err(io::Error::from(io::ErrorKind::StorageFull)),
         };
         result.map_err(|source| self.failed("append to", source))?;
         self.records.clear();
-        self.frames += 1;
-        self.length += self.frame.len() as u64;
-        Ok(Some(DiskOutput::Append { file: FileName::log(), length: self.length }))
+        self.end.advance(FrameHeader::read(&self.frame).expect("it was just written"));
+        Ok(Some(DiskOutput::Append { file: FileName::log(), length: self.end.offset }))
     }
 
     /// Syncs the file to the disk. Only nodes in real time do this themselves.
@@ -217,11 +213,148 @@ impl Log {
     /// # Errors
     /// The disk failed. The node must stop, because it is unknown what is on the disk.
     pub fn sync(&mut self) -> Result<(), LogError> {
-        self.medium.sync().map_err(|source| self.failed("sync", source))
+        self.medium.borrow_mut().sync().map_err(|source| self.failed("sync", source))
     }
 
     fn failed(&self, attempt: &'static str, source: io::Error) -> LogError {
         LogError { place: self.place.clone(), problem: LogProblem::Unwritable { attempt, source } }
+    }
+}
+
+/// The file of a log, from which any frame can be read while the log grows.
+#[derive(Clone)]
+pub struct LogContents {
+    medium: SharedMedium,
+    /// The name of the log in errors.
+    pub place: String,
+}
+
+impl LogContents {
+    /// Returns a reader of the frames that are in the file now.
+    #[must_use]
+    pub fn reader(&self) -> FrameReader {
+        FrameReader::new(Rc::clone(&self.medium))
+    }
+
+    /// Converts an offset in the log to one in its file.
+    #[must_use]
+    pub fn offset_in_file(&self, offset: u64) -> u64 {
+        self.medium.borrow().preamble().length + offset
+    }
+
+    /// Returns the error for a problem of this log.
+    #[must_use]
+    pub fn error(&self, problem: LogProblem) -> LogError {
+        LogError { place: self.place.clone(), problem }
+    }
+
+    fn unreadable(&self, source: io::Error) -> LogError {
+        self.error(LogProblem::Unreadable(source))
+    }
+}
+
+/// A log that is being opened. Its records are read frame by frame, and only [`finish`](Self::finish) changes the file.
+pub struct LogRecovery {
+    /// The file.
+    pub contents: LogContents,
+    owner: LogOwner,
+    reader: FrameReader,
+    /// The end of the frames that were read or skipped.
+    end: FrameEnd,
+    has_records: bool,
+}
+
+impl LogRecovery {
+    /// Checks the owner of a log, which errors call `place`.
+    ///
+    /// # Errors
+    /// The log belongs to another node, or cannot be read.
+    pub fn begin(medium: Box<dyn Medium>, place: String, owner: &LogOwner) -> Result<Self, LogError> {
+        let contents = LogContents { medium: Rc::new(RefCell::new(medium)), place };
+        let (reader, owner) = (contents.reader(), owner.clone());
+        let mut recovery = Self { contents, owner, reader, end: FrameEnd::default(), has_records: false };
+        recovery.has_records = recovery.next_frame()?.is_some_and(|records| !records.is_empty());
+        recovery.rewind();
+        Ok(recovery)
+    }
+
+    /// Returns whether the log has records of its machine.
+    #[must_use]
+    pub fn has_records(&self) -> bool {
+        self.has_records
+    }
+
+    /// Returns the end of the frames that were read or skipped.
+    #[must_use]
+    pub fn end(&self) -> FrameEnd {
+        self.end
+    }
+
+    /// Returns to the first frame.
+    pub fn rewind(&mut self) {
+        self.end = FrameEnd::default();
+    }
+
+    /// Skips the frames up to `end`. Returns false, and skips nothing, if this log has no such frame.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn skip_to(&mut self, end: FrameEnd) -> Result<bool, LogError> {
+        let has_frame = self.has_records && self.reader.has(end).map_err(|source| self.contents.unreadable(source))?;
+        if has_frame {
+            self.end = end;
+        }
+        Ok(has_frame)
+    }
+
+    /// Returns the records of the next frame, without the one that names the owner, or `None` after the last good frame.
+    ///
+    /// # Errors
+    /// The log belongs to another node, or cannot be read.
+    pub fn next_frame(&mut self) -> Result<Option<Vec<Vec<u8>>>, LogError> {
+        let mut records = self.reader.next_frame(&mut self.end).map_err(|source| self.contents.unreadable(source))?;
+        if let Some(records) = &mut records
+            && self.end.frames() == 1
+        {
+            let first = if records.is_empty() { Vec::new() } else { records.remove(0) };
+            check_owner(&first, &self.owner).map_err(|problem| self.contents.error(problem))?;
+        }
+        Ok(records)
+    }
+
+    /// Cuts off a torn write after the last good frame, which must have been read. Returns the log, and that change.
+    ///
+    /// # Errors
+    /// What follows the last good frame is not a torn write, or the file cannot be read or truncated.
+    pub fn finish(mut self) -> Result<(Log, Option<DiskOutput>), LogError> {
+        let cut = self.cut_torn_write().map_err(|problem| self.contents.error(problem))?;
+        let Self { contents: LogContents { medium, place }, owner, end, .. } = self;
+        // The owner is written with the first records, so that opening a log changes nothing.
+        let founding =
+            (end.frames() == 0).then(|| serde_json::to_vec(&owner).expect("an owner is representable in JSON"));
+        Ok((Log { medium, place, space: DiskSpace::Space, end, records: Vec::new(), founding, frame: Vec::new() }, cut))
+    }
+
+    fn cut_torn_write(&mut self) -> Result<Option<DiskOutput>, LogProblem> {
+        let (reader, length) = (&mut self.reader, self.end.offset);
+        let Preamble { length: preamble, synced } = self.contents.medium.borrow().preamble();
+        if let Some(Corrupt { offset, good }) = reader.find_corruption(self.end).map_err(LogProblem::Unreadable)? {
+            return Err(LogProblem::Corrupt(Corrupt { offset: preamble + offset, good: preamble + good }));
+        }
+        // Without this check, the file of a user would count as a torn write, and would be cut off.
+        if length == 0 && !reader.may_be_torn().map_err(LogProblem::Unreadable)? {
+            return Err(LogProblem::Unknown);
+        }
+        // A torn write was not synced yet. If a part is missing that was synced, the file was damaged afterwards.
+        if length < synced {
+            return Err(LogProblem::CutShort { synced: preamble + synced, whole: preamble + length });
+        }
+        if !reader.reaches(length + 1).map_err(LogProblem::Unreadable)? {
+            return Ok(None);
+        }
+        let truncated = self.contents.medium.borrow_mut().truncate(length);
+        truncated.map_err(|source| LogProblem::Unwritable { attempt: "remove a torn write from", source })?;
+        Ok(Some(DiskOutput::Truncate { file: FileName::log(), length }))
     }
 }
 

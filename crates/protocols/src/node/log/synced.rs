@@ -27,7 +27,7 @@ use std::rc::Rc;
 use nix::errno::Errno;
 
 use crate::node::log::folder::{FolderError, LockedFolder};
-use crate::node::log::medium::{Medium, Preamble};
+use crate::node::log::medium::{Medium, Preamble, read_range};
 
 /// The first bytes of the file. The digit is the version of its format.
 const MAGIC: &[u8; 4] = b"SBL2";
@@ -137,11 +137,8 @@ fn allocate(_file: &File, _offset: i64, _length: i64) -> nix::Result<()> {
 }
 
 impl Medium for SyncedLogFile {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.file.seek(SeekFrom::Start(self.preamble.length))?;
-        self.file.read_to_end(&mut bytes)?;
-        Ok(bytes)
+    fn read(&self, offset: u64, count: usize) -> io::Result<Vec<u8>> {
+        read_range(&self.file, self.preamble.length.saturating_add(offset), count)
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -271,7 +268,7 @@ mod tests {
         drop(file);
         assert_eq!(bytes(), b"onetwo");
         let mut file = open(folder.path());
-        assert_eq!((file.read().unwrap(), file.preamble().synced), (b"onetwo".to_vec(), 6));
+        assert_eq!((file.read(0, usize::MAX).unwrap(), file.preamble().synced), (b"onetwo".to_vec(), 6));
         file.truncate(3).unwrap();
         file.append(b"2").unwrap();
         drop(file);

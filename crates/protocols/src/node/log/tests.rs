@@ -264,7 +264,7 @@ fn a_folder_is_one_nodes_at_a_time() {
     );
     assert_eq!(folder(&path).err(), Some(expected));
     drop(first);
-    assert_eq!(folder(&path).unwrap().read().unwrap(), b"abc");
+    assert_eq!(folder(&path).unwrap().read(0, usize::MAX).unwrap(), b"abc");
 }
 
 /// Tests may run as root, for whom permissions do not matter. At these paths nobody can create a file.

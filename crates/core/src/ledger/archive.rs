@@ -1,0 +1,14 @@
+//! The old blocks of a chain, which are no longer in memory.
+
+use std::fmt::Debug;
+use std::rc::Rc;
+
+use crate::ledger::block::Block;
+
+/// Reads the blocks that a [`Chain`](super::Chain) has evicted. They never change, so a machine that reads them behaves
+/// like one that has them all in memory.
+pub trait BlockArchive: Debug {
+    /// Returns the verified block at a height, from 1, or `None` if it cannot be read. The archive then keeps the
+    /// reason, and its owner must discard all outputs of the machine, which may have taken the gap for the chain's end.
+    fn block(&self, height: u64) -> Option<Rc<Block>>;
+}

@@ -1,0 +1,102 @@
+//! The restart of a gossip server, from its records or from a checkpoint and the records after it.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use serde::{Deserialize, Serialize};
+use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::ledger::{Block, Chain, Hash, RequestId};
+use splitbrain_core::machine::{BlocksInRecord, Checkpointed, Outputs, Violation};
+use splitbrain_core::wire::Stamp;
+
+use crate::gossip::messages::GossipWrite;
+use crate::gossip::record::GossipRecord;
+use crate::gossip::replica::ReplicaCheckpoint;
+use crate::gossip::server::GossipServer;
+
+/// The durable state of a server. A change of its form needs a new format number of the checkpoint.
+#[derive(Serialize, Deserialize)]
+struct GossipCheckpoint<'a> {
+    incarnation: Incarnation,
+    clock: u64,
+    answered: Cow<'a, BTreeMap<NodeName, (RequestId, Stamp)>>,
+    replica: ReplicaCheckpoint<'a>,
+}
+
+impl GossipServer {
+    /// Recovers from the records of earlier incarnations, and persists that another one begins.
+    pub(super) fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
+        self.recover_all(records)?;
+        outputs.persist(GossipRecord::Life { incarnation: self.incarnation }.encode());
+        Ok(())
+    }
+
+    /// Notes an earlier incarnation. The setup may name a smaller one than the disk does, and no stamp must be issued
+    /// twice.
+    fn recover_incarnation(&mut self, earlier: Incarnation) -> Result<(), String> {
+        let next = earlier.next().ok_or_else(|| format!("incarnation {} is already the maximum", earlier.0))?;
+        self.incarnation = self.incarnation.max(next);
+        Ok(())
+    }
+
+    /// Applies a write again. Its nonce and hash are checked, so that a corrupt record is found before anybody sees its
+    /// data.
+    fn recover_write(&mut self, entry: &GossipWrite, hash: Hash) -> Result<(), String> {
+        entry.stamp.check()?;
+        let made = self.apply(entry).map_err(|flaw| flaw.to_string())?;
+        self.replica.omit_changed_values();
+        match made {
+            Some(made) if made == hash => Ok(()),
+            Some(made) => Err(format!("the block of `{}` has hash {made}, expected {hash}", entry.operation())),
+            None => Err(format!("`{}` is not newer than the previous write to its key", entry.operation())),
+        }
+    }
+}
+
+impl Checkpointed for GossipServer {
+    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
+        match GossipRecord::decode(record).map_err(|error| error.to_string())? {
+            GossipRecord::Life { incarnation } => self.recover_incarnation(incarnation),
+            GossipRecord::Write { entry, hash } => self.recover_write(&entry, hash),
+        }
+    }
+
+    fn save(&self, out: &mut Vec<u8>) {
+        let Self { incarnation, clock, .. } = *self;
+        let (answered, replica) = (Cow::Borrowed(&self.answered), self.replica.checkpoint());
+        postcard::to_io(&GossipCheckpoint { incarnation, clock, answered, replica }, out)
+            .expect("memory takes any number of bytes");
+    }
+
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
+        let GossipCheckpoint { incarnation, clock, answered, replica } =
+            postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
+        (self.clock, self.answered) = (clock, answered.into_owned());
+        self.replica.restore(replica);
+        self.recover_incarnation(incarnation)
+    }
+
+    fn chain(&mut self) -> &mut Chain {
+        &mut self.replica.chain
+    }
+
+    fn decided(&self) -> u64 {
+        self.replica.chain.length()
+    }
+
+    fn evict(&mut self, height: u64) {
+        self.replica.chain.evict(height);
+    }
+
+    fn blocks_in_record(&self) -> BlocksInRecord {
+        |record, previous| {
+            Ok(match GossipRecord::decode(record).map_err(|error| error.to_string())? {
+                GossipRecord::Life { .. } => Vec::new(),
+                GossipRecord::Write { entry, hash } => {
+                    vec![Rc::new(Block::new(entry.operation(), entry.request, entry.nonce, (previous, hash)))]
+                }
+            })
+        }
+    }
+}

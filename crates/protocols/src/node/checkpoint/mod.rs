@@ -1,0 +1,195 @@
+//! Checkpoints, with which the memory and the restart time of a server follow its live data, and not its history.
+//!
+//! The log stays complete, and is the only source of truth. Two things are derived from it:
+//!
+//! - `archive.rs` keeps *marks*, about one for each MiB of the log. The blocks between two marks can be read back, so the
+//!   machine evicts all but the last few of these segments from memory.
+//! - `file.rs` stores the machine's state at the end of a frame, with the marks. A restart reads only later frames.
+//!
+//! Guarantees:
+//! 1. A checkpoint covers only frames that are synced. It is written on a thread of its own, and replaces the previous one
+//!    when it is durable. Whichever of the two a crash leaves is valid.
+//! 2. A checkpoint that is damaged, belongs to another log, or is not continued by the later records is discarded, and
+//!    the whole log is read. The memory for that is bounded too.
+//! 3. No output of the machine takes effect after it has met a damaged block.
+//!
+//! Deliberately missing: repair of a damaged block from another server; and incremental checkpoints, so the server pauses
+//! while it encodes its store.
+
+mod archive;
+mod file;
+#[cfg(test)]
+mod tests;
+
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use splitbrain_core::machine::{AnyMachine, Checkpointed, Violation};
+
+use crate::node::checkpoint::archive::LogArchive;
+use crate::node::checkpoint::file::{Checkpoint, CheckpointFile};
+pub use crate::node::checkpoint::file::{CheckpointError, CheckpointProblem};
+use crate::node::log::{FrameEnd, LogError, LogRecovery};
+
+/// The log grows by at least so many times the size of a checkpoint before the next one. So the cost of checkpoints for
+/// each operation does not grow with the store.
+const GROWTH_FACTOR: u64 = 2;
+
+/// Where and how often a server writes checkpoints.
+pub struct CheckpointOptions {
+    /// The file of the checkpoint.
+    pub path: PathBuf,
+    /// The least growth of the log between two checkpoints, in bytes.
+    pub interval_bytes: u64,
+    /// Gets the problems with the file. None of them stops the server.
+    pub on_error: Box<dyn Fn(CheckpointError)>,
+    /// Gets every record of the log at the start. If this is set, the checkpoint is not read.
+    pub on_record: Option<RecordObserver>,
+}
+
+/// A function that gets the records of a log, in order.
+pub type RecordObserver = Box<dyn FnMut(&[u8])>;
+
+/// Why a machine cannot be recovered.
+#[derive(Debug)]
+pub enum RecoveryError {
+    /// The log cannot be read.
+    Log(LogError),
+    /// The machine refuses a record.
+    Record(Violation),
+}
+
+impl From<LogError> for RecoveryError {
+    fn from(error: LogError) -> Self {
+        Self::Log(error)
+    }
+}
+
+/// Keeps the checkpoint and the archive of one machine up to date.
+pub struct Checkpointer {
+    options: CheckpointOptions,
+    file: CheckpointFile,
+    archive: Rc<LogArchive>,
+    /// The length of the log from which the next checkpoint is due.
+    due_at: u64,
+}
+
+impl Checkpointer {
+    /// Creates a machine, and gives it the checkpoint and the later records, or else all records.
+    ///
+    /// # Errors
+    /// The log cannot be read, or the machine refuses a record in it.
+    ///
+    /// # Panics
+    /// If the machine does not support checkpoints.
+    pub fn recover(
+        mut options: CheckpointOptions,
+        log: &mut LogRecovery,
+        create: impl Fn() -> Box<dyn AnyMachine>,
+    ) -> Result<(Self, Box<dyn AnyMachine>), RecoveryError> {
+        let mut file = CheckpointFile::new(options.path.clone());
+        let saved = if options.on_record.is_some() { Ok(None) } else { file.read() };
+        let restored = match saved {
+            Ok(Some(checkpoint)) => Recovery::new(create(), log, &options).restore(checkpoint, log)?.map(Some),
+            Ok(None) => Ok(None),
+            Err(problem) => Err(problem),
+        };
+        let restored = restored.unwrap_or_else(|problem| {
+            (options.on_error)(file.discard(problem));
+            None
+        });
+        let Recovery { machine, archive, due_at } = match restored {
+            Some(recovery) => recovery,
+            None => {
+                log.rewind();
+                let mut recovery = Recovery::new(create(), log, &options);
+                recovery.replay(log, options.on_record.take())?;
+                recovery
+            }
+        };
+        Ok((Self { options, file, archive, due_at }, machine))
+    }
+
+    /// Evicts old blocks, and begins to write a checkpoint if one is due. All records of the machine must be synced, and
+    /// the log must end at `end`.
+    pub fn maintain(&mut self, machine: &mut dyn AnyMachine, end: FrameEnd) {
+        let machine = checkpointed(machine);
+        self.archive.advance(machine, end.offset);
+        if let Some(error) = self.file.take_error() {
+            (self.options.on_error)(error);
+        }
+        if end.offset >= self.due_at && !self.file.is_being_written() {
+            let size = self.file.write(end, &self.archive.marks(), machine);
+            self.due_at = next_due(end, size, self.options.interval_bytes);
+        }
+    }
+
+    /// Returns the reason if the machine has met a block that cannot be read since the last call.
+    ///
+    /// # Errors
+    /// That reason.
+    pub fn check_archive(&self) -> Result<(), LogError> {
+        self.archive.take_error().map_or(Ok(()), Err)
+    }
+}
+
+/// Returns the length of the log from which a checkpoint is due, after one of `size` bytes at `end`.
+fn next_due(end: FrameEnd, size: u64, interval_bytes: u64) -> u64 {
+    end.offset.saturating_add(interval_bytes.max(GROWTH_FACTOR * size))
+}
+
+fn checkpointed(machine: &mut dyn AnyMachine) -> &mut dyn Checkpointed {
+    machine.as_checkpointed().expect("all built-in servers support checkpoints")
+}
+
+/// One attempt to recover a machine.
+struct Recovery {
+    machine: Box<dyn AnyMachine>,
+    archive: Rc<LogArchive>,
+    due_at: u64,
+}
+
+impl Recovery {
+    fn new(mut machine: Box<dyn AnyMachine>, log: &LogRecovery, options: &CheckpointOptions) -> Self {
+        let archive = LogArchive::attach(checkpointed(&mut *machine), log.contents.clone(), options.interval_bytes);
+        Self { machine, archive, due_at: options.interval_bytes }
+    }
+
+    /// Gives the machine a checkpoint and the records after it. The inner error is one that the whole log may not have.
+    fn restore(
+        mut self,
+        checkpoint: Checkpoint,
+        log: &mut LogRecovery,
+    ) -> Result<Result<Self, CheckpointProblem>, LogError> {
+        if !log.skip_to(checkpoint.end)? {
+            return Ok(Err(CheckpointProblem::OtherLog));
+        }
+        if let Err(why) = checkpointed(&mut *self.machine).restore(checkpoint.state()) {
+            return Ok(Err(CheckpointProblem::Refused(why)));
+        }
+        self.due_at = next_due(checkpoint.end, checkpoint.size(), self.due_at);
+        self.archive.restore(checkpoint.into_marks());
+        match self.replay(log, None) {
+            Ok(()) => Ok(Ok(self)),
+            Err(RecoveryError::Log(error)) => Err(error),
+            // A server that started without this checkpoint knew fewer blocks to be decided, and may have rewritten some.
+            Err(RecoveryError::Record(Violation(why))) => Ok(Err(CheckpointProblem::NotContinued(why))),
+        }
+    }
+
+    /// Gives the machine the remaining records.
+    fn replay(&mut self, log: &mut LogRecovery, mut on_record: Option<RecordObserver>) -> Result<(), RecoveryError> {
+        let (machine, mut number) = (checkpointed(&mut *self.machine), 0);
+        while let Some(records) = log.next_frame()? {
+            for record in records {
+                number += 1;
+                machine.recover_numbered(number, &record).map_err(RecoveryError::Record)?;
+                if let Some(on_record) = &mut on_record {
+                    on_record(&record);
+                }
+            }
+            self.archive.advance(machine, log.end().offset);
+        }
+        Ok(())
+    }
+}

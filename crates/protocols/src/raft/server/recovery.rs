@@ -1,0 +1,77 @@
+//! The restart of a Raft server, from its records or from a checkpoint and the records after it.
+
+use serde::{Deserialize, Serialize};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Chain;
+use splitbrain_core::machine::{BlocksInRecord, Checkpointed, Outputs, Violation};
+
+use crate::raft::log::RaftLogCheckpoint;
+use crate::raft::record::RaftRecord;
+use crate::raft::server::RaftServer;
+use crate::replicated::{begin_incarnation, decode_record};
+
+/// The durable state of a server. A change of its form needs a new format number of the checkpoint.
+#[derive(Serialize, Deserialize)]
+struct RaftCheckpoint<'a> {
+    term: u64,
+    vote: Option<NodeName>,
+    is_learner: bool,
+    log: RaftLogCheckpoint<'a>,
+}
+
+impl RaftServer {
+    pub(super) fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
+        self.recover_all(records)?;
+        self.is_learner |= begin_incarnation::<RaftRecord<'_>>(self.incarnation, self.has_records, outputs);
+        self.log.blocks.end_recovery();
+        self.restart_election_timer(outputs);
+        Ok(())
+    }
+}
+
+impl Checkpointed for RaftServer {
+    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
+        self.has_records = true;
+        match decode_record(record)? {
+            RaftRecord::Life => {}
+            RaftRecord::Learner => self.is_learner = true,
+            RaftRecord::Term { term, vote } => (self.term, self.vote) = (term, vote),
+            RaftRecord::Append { skip, commit, entries } => self.log.recover(skip, commit, &entries)?,
+        }
+        Ok(())
+    }
+
+    fn save(&self, out: &mut Vec<u8>) {
+        let Self { term, vote, is_learner, .. } = *self;
+        let checkpoint = RaftCheckpoint { term, vote, is_learner, log: self.log.checkpoint() };
+        postcard::to_io(&checkpoint, out).expect("memory takes any number of bytes");
+    }
+
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
+        let RaftCheckpoint { term, vote, is_learner, log } =
+            postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
+        (self.term, self.vote, self.is_learner, self.has_records) = (term, vote, is_learner, true);
+        self.log.restore(log)
+    }
+
+    fn chain(&mut self) -> &mut Chain {
+        &mut self.log.blocks.chain
+    }
+
+    fn decided(&self) -> u64 {
+        self.log.blocks.decided()
+    }
+
+    fn evict(&mut self, height: u64) {
+        self.log.blocks.evict(height);
+    }
+
+    fn blocks_in_record(&self) -> BlocksInRecord {
+        |record, _| {
+            Ok(match decode_record(record)? {
+                RaftRecord::Append { entries, .. } => entries.iter().filter_map(|entry| entry.block.clone()).collect(),
+                RaftRecord::Life | RaftRecord::Learner | RaftRecord::Term { .. } => Vec::new(),
+            })
+        }
+    }
+}
