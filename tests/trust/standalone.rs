@@ -36,6 +36,7 @@ const CHANGES: &[(&str, Change)] = &[
         "`server` lines: addresses",
         Change::Safe("{id} --cluster moved.txt --protocol {protocol}", "--cluster moved.txt --protocol {protocol}"),
     ),
+    ("`--secret-file`", Change::Safe("{id} {same} --secret-file secret", "{same} --secret-file secret")),
     ("`--listen`", Change::Safe("{id} {same} --listen 127.0.0.1", SAME)),
     ("`--delay`", Change::Safe("{id} {same} --delay 1ms", SAME)),
     ("`--reads`", Change::Safe("{id} {same} --reads {reads}", SAME)),
@@ -55,7 +56,7 @@ struct Site {
 
 impl Site {
     fn new(protocol: &'static str) -> Self {
-        let site = Self { cluster: Cluster::planned(Plan { servers: 7, ..Plan::by_port(protocol) }), protocol };
+        let site = Self { cluster: Cluster::with_secrets(Plan { servers: 7, ..Plan::by_port(protocol) }), protocol };
         site.write_file("same.txt", "main", &[1, 2, 3], 0);
         site.write_file("moved.txt", "main", &[1, 2, 3], 3);
         site.write_file("ids.txt", "main", &[1, 2, 4], 0);

@@ -9,10 +9,13 @@ pub const REQUEST_FRAME_BYTES: usize = 1024 * 1024;
 /// The longest frame of a server, in bytes. It holds a piece of the server's state, which exceeds
 /// [`limits::CHUNK_BYTES`] if a single value does.
 pub const PEER_FRAME_BYTES: usize = limits::LINE_BYTES;
-/// The time within which a new connection has to introduce itself.
+/// The time within which a new connection has to introduce itself, including its key exchange.
 pub const INTRODUCTION_LIMIT: Span = Span::seconds(5);
 /// The number of connections that may wait for an introduction. One more closes the oldest of them.
 pub const UNKNOWN_CONNECTIONS: usize = 256;
+/// The number of handshakes that one process has in progress with each server. Far more would exceed
+/// [`UNKNOWN_CONNECTIONS`] or [`INTRODUCTION_LIMIT`], and be repeated without end.
+pub const HANDSHAKES: usize = 32;
 /// The number of clients that may be connected to a server.
 pub const CLIENTS: usize = 4096;
 /// The size of a node's inbox, in bytes, for all connections together. A full inbox stops all reads.
@@ -42,6 +45,12 @@ pub const CONNECTION_CHECK_INTERVAL: Span = Span::seconds(1);
 pub const SILENT_CHECKS: u32 = 5;
 /// The number of different refusals that are remembered, so that each is printed only once.
 pub const REFUSALS: usize = 100;
+/// The time for which no refusals are printed after more than [`REFUSALS`] different ones.
+pub const REFUSAL_PAUSE: Span = Span::seconds(600);
+/// The shortest secret, in bytes. One recorded key exchange lets an attacker test guesses offline.
+pub const MIN_SECRET_BYTES: usize = 32;
+/// The largest secret file, in bytes.
+pub const MAX_SECRET_BYTES: usize = 4096;
 /// The number of console commands that may wait for the node.
 pub const COMMANDS: usize = 1024;
 

@@ -10,21 +10,28 @@
 //! A network that drops all packets does not end a connection. The kernel repeats them at intervals of up to two
 //! minutes, even if the network works again. So a connection without any received data is
 //! [detected](Connection::take_activity) and closed.
+//!
+//! With a secret, the reader runs the key exchange first, and only decrypted frames reach the inbox.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::rc::Rc;
 
-use bytes::{Buf as _, BytesMut};
+use bytes::BytesMut;
+use tokio::io::AsyncRead;
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::task::JoinSet;
 use tokio_util::io::InspectReader;
 
 use crate::bounds;
-use crate::frame::FrameReader;
+use crate::frame::{Frame, FrameReader};
+use crate::key_exchange::{self, KeyExchangeError, Offer};
+use crate::outbound::{Outbound, Protection};
+use crate::secret::Secret;
 use crate::system;
 use splitbrain_core::base::NodeName;
 
@@ -32,19 +39,30 @@ use splitbrain_core::base::NodeName;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionId(pub u64);
 
+/// Which end has opened a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Opener {
+    /// This node has dialed.
+    ThisNode,
+    /// This node has accepted the connection.
+    OtherEnd,
+}
+
 /// An event at the sockets of a node.
 #[derive(Debug)]
 pub enum InboxEvent {
     /// Another node connected to this one.
     Accepted(TcpStream),
-    /// This node connected to a server.
-    Dialed(NodeName, TcpStream),
+    /// This node connected to a server. The permit is kept until the handshake has ended.
+    Dialed(NodeName, TcpStream, OwnedSemaphorePermit),
     /// This node could not connect to a server. It keeps trying.
     Unreachable(NodeName),
     /// The host name of a server cannot be resolved, with the reason in words. This node keeps trying.
     Unknown(NodeName, String),
     /// A frame arrived. It comes without its length field.
     Frame(ConnectionId, BytesMut),
+    /// The key exchange of a connection has failed. Nothing more is read from it.
+    Unauthenticated(ConnectionId, Box<KeyExchangeError>),
     /// A connection has ended, with the reason in words.
     Closed(ConnectionId, String),
 }
@@ -107,8 +125,7 @@ struct Shared {
     id: ConnectionId,
     stream: OwnedWriteHalf,
     inbox: Rc<Inbox>,
-    /// The bytes that the kernel has not accepted yet.
-    outbound: RefCell<BytesMut>,
+    outbound: RefCell<Outbound>,
     /// Whether too many bytes wait. Then nothing more is sent, and an event in the inbox closes the connection.
     is_overfull: Cell<bool>,
     /// The node at the other end, after its introduction.
@@ -141,15 +158,16 @@ pub enum ConnectionActivity {
 impl Connection {
     /// Takes over a stream, and starts to read from it.
     #[must_use]
-    pub fn open(id: ConnectionId, stream: TcpStream, inbox: Rc<Inbox>) -> Self {
+    pub fn open(id: ConnectionId, stream: TcpStream, opener: Opener, secret: Option<Secret>, inbox: Rc<Inbox>) -> Self {
         // This fails if the stream is already closed, which the reader reports.
         let _ = stream.set_nodelay(true);
         let (reading, writing) = stream.into_split();
+        let protection = if secret.is_some() { Protection::AwaitingKeys } else { Protection::Plaintext };
         let shared = Rc::new(Shared {
             id,
             stream: writing,
             inbox,
-            outbound: RefCell::default(),
+            outbound: RefCell::new(Outbound::new(protection)),
             is_overfull: Cell::new(false),
             peer: Cell::new(None),
             identified: Notify::new(),
@@ -160,7 +178,7 @@ impl Connection {
             silent_checks: Cell::new(None),
         });
         let mut tasks = JoinSet::new();
-        tasks.spawn_local(Rc::clone(&shared).read(reading));
+        tasks.spawn_local(Rc::clone(&shared).read(reading, opener, secret));
         tasks.spawn_local(Rc::clone(&shared).write());
         Self { shared, _tasks: tasks }
     }
@@ -170,6 +188,12 @@ impl Connection {
     pub fn identify(&self, peer: NodeName) {
         self.shared.peer.set(Some(peer));
         self.shared.identified.notify_one();
+    }
+
+    /// Returns the IP address of the other end, unless the connection is broken.
+    #[must_use]
+    pub fn remote_address(&self) -> Option<IpAddr> {
+        self.shared.stream.peer_addr().ok().map(|address| address.ip())
     }
 
     /// Returns whether too many bytes wait. Then nothing more is sent, and the connection is about to be closed.
@@ -190,9 +214,13 @@ impl Connection {
     #[must_use]
     pub fn take_activity(&self) -> ConnectionActivity {
         let Shared { outbound, has_sent, has_received, silent_checks, .. } = &*self.shared;
-        let has_received = has_received.replace(false);
+        let has_received = match outbound.borrow().protection() {
+            Protection::Plaintext | Protection::AwaitingKeys => has_received.replace(false),
+            // Otherwise a forged length field would keep a useless connection open for as long as bytes trickle in.
+            Protection::Encrypted(cipher) => cipher.take_activity(),
+        };
         silent_checks.set(silent_checks.get().map(|checks| if has_received { 0 } else { checks + 1 }));
-        let has_sent = has_sent.replace(false) || !outbound.borrow().is_empty();
+        let has_sent = has_sent.replace(false) || outbound.borrow().bytes() > 0;
         match silent_checks.get() {
             Some(checks) if checks >= bounds::SILENT_CHECKS => ConnectionActivity::Silent,
             Some(_) | None if has_sent => ConnectionActivity::Busy,
@@ -208,8 +236,8 @@ impl Connection {
         }
         has_sent.set(true);
         let mut outbound = outbound.borrow_mut();
-        outbound.extend_from_slice(frames);
-        if outbound.len() > bounds::OUTBOUND_BYTES {
+        outbound.add(frames);
+        if outbound.bytes() > bounds::OUTBOUND_BYTES {
             is_overfull.set(true);
             inbox.put(InboxEvent::Closed(*id, "the send buffer is full".to_owned()));
         }
@@ -217,9 +245,7 @@ impl Connection {
 
     /// Writes as many bytes as the kernel accepts now. The writer task sends the rest.
     pub fn push(&self) {
-        if !self.shared.push() {
-            self.shared.blocked.notify_one();
-        }
+        self.shared.start_writing();
     }
 }
 
@@ -234,20 +260,27 @@ impl Shared {
     /// Writes as many bytes as the kernel accepts now. Returns whether all are written.
     fn push(&self) -> bool {
         let mut outbound = self.outbound.borrow_mut();
-        while !outbound.is_empty() {
-            match self.stream.try_write(&outbound) {
-                Ok(count) => outbound.advance(count),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // The connection is broken, which the reader reports.
-                Err(_) => outbound.clear(),
+        loop {
+            let bytes = outbound.writable();
+            if bytes.is_empty() {
+                return true;
             }
+            let written = match self.stream.try_write(bytes) {
+                Ok(count) => count,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
+                Err(error) if error.kind() == ErrorKind::Interrupted => 0,
+                // The connection is broken, which the reader reports.
+                Err(_) => bytes.len(),
+            };
+            outbound.advance(written);
         }
-        // Return the memory after a long backlog: a node may have thousands of connections.
-        if outbound.capacity() > bounds::BACKLOG_BYTES {
-            *outbound = BytesMut::new();
+    }
+
+    /// Writes as many bytes as the kernel accepts now, and leaves the rest to the writer task.
+    fn start_writing(&self) {
+        if !self.push() {
+            self.blocked.notify_one();
         }
-        true
     }
 
     /// Writes the bytes that the kernel did not accept at once.
@@ -260,18 +293,69 @@ impl Shared {
     }
 
     /// Reads frames into the inbox until the connection ends.
-    async fn read(self: Rc<Self>, stream: OwnedReadHalf) {
-        let Err(why) = self.read_frames(stream).await;
-        self.inbox.put(InboxEvent::Closed(self.id, why));
-    }
-
-    /// Reads frames into the inbox until the connection ends, and returns the reason.
-    async fn read_frames(&self, stream: OwnedReadHalf) -> Result<std::convert::Infallible, String> {
+    async fn read(self: Rc<Self>, stream: OwnedReadHalf, opener: Opener, secret: Option<Secret>) {
         // A part of a frame is a keepalive too: a long one may take longer than a connection may be silent.
         let mut frames = FrameReader::new(InspectReader::new(stream, |_| self.has_received.set(true)));
-        let first = system::within(bounds::INTRODUCTION_LIMIT, frames.next()).await;
-        let first = first.unwrap_or_else(|| Err("the peer did not send a handshake".to_owned()))?;
-        self.inbox.put(InboxEvent::Frame(self.id, first));
+        let first = async {
+            if let Some(secret) = &secret {
+                self.exchange_keys(&mut frames, opener, secret).await?;
+            }
+            frames.next().await.map_err(KeyExchangeError::Closed)
+        };
+        // One limit covers all steps, however slowly their bytes arrive.
+        let end = match system::within(bounds::INTRODUCTION_LIMIT, first).await {
+            Some(Ok(first)) => {
+                self.inbox.put(InboxEvent::Frame(self.id, first));
+                let Err(why) = self.read_frames(&mut frames).await;
+                InboxEvent::Closed(self.id, why)
+            }
+            Some(Err(KeyExchangeError::Closed(why))) => InboxEvent::Closed(self.id, why),
+            Some(Err(error)) => InboxEvent::Unauthenticated(self.id, Box::new(error)),
+            None => InboxEvent::Closed(self.id, "the peer did not send a handshake".to_owned()),
+        };
+        self.inbox.put(end);
+    }
+
+    /// Runs the key exchange, and then encrypts both directions. A refusal is the only other plaintext that is sent.
+    async fn exchange_keys(
+        &self,
+        frames: &mut FrameReader<impl AsyncRead + Unpin>,
+        opener: Opener,
+        secret: &Secret,
+    ) -> Result<(), KeyExchangeError> {
+        let send = |frame: &[u8]| {
+            self.outbound.borrow_mut().add_key_exchange(frame);
+            self.start_writing();
+        };
+        let cipher = match opener {
+            Opener::ThisNode => {
+                let (offer, frame) = Offer::new(secret)?;
+                send(&frame);
+                offer.finish(&frames.next().await.map_err(KeyExchangeError::Closed)?)
+            }
+            Opener::OtherEnd => {
+                let offer = frames.next().await.map_err(KeyExchangeError::Closed)?;
+                key_exchange::reply(secret, &offer).map(|(cipher, frame)| {
+                    send(&frame);
+                    cipher
+                })
+            }
+        };
+        if let Err(KeyExchangeError::Refused(_, error)) = &cipher {
+            send(&Frame::Refused(error.to_string()).to_bytes());
+        }
+        let cipher = Rc::new(cipher?);
+        frames.decrypt_with(Rc::clone(&cipher));
+        self.outbound.borrow_mut().encrypt_with(cipher);
+        self.start_writing();
+        Ok(())
+    }
+
+    /// Reads the frames after the first one into the inbox until the connection ends, and returns the reason.
+    async fn read_frames(
+        &self,
+        frames: &mut FrameReader<impl AsyncRead + Unpin>,
+    ) -> Result<std::convert::Infallible, String> {
         // The node decides now whether to admit the other end. Until then the short limit for frames is in force.
         self.identified.notified().await;
         let is_server = self.peer.get().is_some_and(NodeName::is_server);
@@ -280,7 +364,7 @@ impl Shared {
             self.inbox.has_room().await;
             // A client that does not read its answers is not read from either. Servers are always read from: two
             // servers that each wait until the other one reads would wait forever.
-            while !is_server && self.outbound.borrow().len() > bounds::BACKLOG_BYTES {
+            while !is_server && self.outbound.borrow().bytes() > bounds::BACKLOG_BYTES {
                 self.drained.notified().await;
             }
             let frame = frames.next().await?;

@@ -1,9 +1,10 @@
 //! Opens connections: listens for them, and connects to servers, with growing pauses between the attempts.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::bounds;
 use crate::cluster::ServerAddress;
@@ -12,13 +13,14 @@ use crate::system::{self, RealClock};
 use splitbrain_core::base::{NodeName, Time};
 
 /// Connects to a server, and again whenever `lost` is notified. Each connection goes to the inbox.
-pub async fn dial(server: NodeName, address: ServerAddress, inbox: Rc<Inbox>, lost: Rc<Notify>) {
+pub async fn dial(server: NodeName, address: ServerAddress, slots: Arc<Semaphore>, inbox: Rc<Inbox>, lost: Rc<Notify>) {
     let mut pause = bounds::FIRST_PAUSE;
     loop {
+        let slot = Arc::clone(&slots).acquire_owned().await.expect("nothing closes the semaphore");
         match connect(server, &address).await {
             Ok(stream) => {
                 let life = RealClock::begin();
-                inbox.put(InboxEvent::Dialed(server, stream));
+                inbox.put(InboxEvent::Dialed(server, stream, slot));
                 lost.notified().await;
                 // A connection that ended soon was probably refused. The next attempt then waits for longer, as after a
                 // failure.
@@ -27,7 +29,10 @@ pub async fn dial(server: NodeName, address: ServerAddress, inbox: Rc<Inbox>, lo
                     continue;
                 }
             }
-            Err(event) => inbox.put(event),
+            Err(event) => {
+                drop(slot);
+                inbox.put(event);
+            }
         }
         system::pause(pause).await;
         pause = pause.times(2).min(bounds::LONGEST_PAUSE);

@@ -17,6 +17,7 @@ use crate::bounds;
 use crate::cluster::AddressError;
 use crate::folder::ServerFolderError;
 use crate::peers::Peers;
+use crate::secret::SecretError;
 use crate::system::RealClock;
 use crate::timer_queue::TimerQueue;
 
@@ -26,6 +27,9 @@ pub enum FatalError {
     /// The cluster is not possible, or the server does not belong to it.
     #[error(transparent)]
     Cluster(#[from] AddressError),
+    /// The secret file cannot be used.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
     /// The server's directory cannot be used.
     #[error(transparent)]
     Folder(#[from] ServerFolderError),
@@ -40,6 +44,9 @@ pub enum FatalError {
         /// The reason that the server gave.
         why: String,
     },
+    /// All servers that this client can reach refuse it. The text is one of the refusals.
+    #[error("no server accepts this client: {0}")]
+    Rejected(String),
     /// The operating system refuses something.
     #[error(transparent)]
     System(#[from] SystemError),
@@ -50,8 +57,8 @@ impl FatalError {
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
-            Self::Cluster(_) => Verdict::Mistake,
-            Self::Machine(ShellError::Input(_)) | Self::SentAway { .. } => Verdict::NodeFault,
+            Self::Cluster(_) | Self::Secret(_) => Verdict::Mistake,
+            Self::Machine(ShellError::Input(_)) | Self::SentAway { .. } | Self::Rejected(_) => Verdict::NodeFault,
             Self::Machine(ShellError::Log(_) | ShellError::Records { .. }) | Self::Folder(_) | Self::System(_) => {
                 Verdict::Environment
             }

@@ -377,12 +377,14 @@ mod tests {
 
     use super::*;
     use crate::cluster::ClusterAddresses;
-    use crate::options::ShownMessages;
+    use crate::options::{HandshakeSlots, ShownMessages};
 
     fn options(number: u32, protocol: &str) -> StandaloneOptions {
         StandaloneOptions {
             node: NodeName::server(number),
             cluster: ClusterAddresses::on_this_machine(3, 8000).unwrap(),
+            secret: None,
+            handshakes: HandshakeSlots::default(),
             protocol: Protocol::named(protocol).unwrap(),
             delay: Span(0),
             shown_messages: ShownMessages::None,

@@ -2,15 +2,17 @@
 //!
 //! Messages of protocols are opaque bytes here. The machines encode and decode them.
 
-use std::io::ErrorKind;
+use std::io;
+use std::rc::Rc;
 
 use bytes::BytesMut;
 use serde::{Deserialize, Serialize};
 use tokio::io::AsyncRead;
 use tokio_stream::StreamExt as _;
-use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
+use tokio_util::codec::{Decoder, FramedRead, LengthDelimitedCodec};
 
 use crate::bounds;
+use crate::cipher::{Cipher, DecryptionError};
 use crate::founding::Founding;
 use crate::handshake::{Handshake, HandshakeError, ProtocolVersion};
 use splitbrain_core::base::NodeName;
@@ -174,49 +176,94 @@ impl Frame<'_> {
     }
 
     /// Encodes the frame, with its length field.
-    ///
-    /// # Panics
-    /// If the frame takes more than 4 GiB, which is a bug. Receivers refuse frames above their own, much lower limits.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_io(self, vec![0; LENGTH_BYTES]).expect("frames are representable");
-        let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("a frame takes less than 4 GiB");
-        bytes[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
-        bytes
+        encode(self)
     }
+}
+
+/// Encodes a value as a frame, with its length field.
+///
+/// # Panics
+/// If the frame takes more than 4 GiB, which is a bug. Receivers refuse frames above their own, much lower limits.
+#[must_use]
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = postcard::to_io(value, vec![0; LENGTH_BYTES]).expect("frames are representable");
+    let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("a frame takes less than 4 GiB");
+    bytes[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
+    bytes
 }
 
 /// Reads the frames of one connection.
 #[derive(Debug)]
-pub struct FrameReader<R>(FramedRead<R, LengthDelimitedCodec>);
+pub struct FrameReader<R>(FramedRead<R, FrameDecoder>);
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// Returns a reader for a stream whose other end has not introduced itself. It accepts only short frames.
     #[must_use]
     pub fn new(stream: R) -> Self {
-        let mut codec = LengthDelimitedCodec::builder().length_field_length(LENGTH_BYTES).new_codec();
-        codec.set_max_frame_length(bounds::FIRST_FRAME_BYTES);
-        Self(FramedRead::with_capacity(stream, codec, bounds::READ_BYTES))
+        let mut frames = LengthDelimitedCodec::builder().length_field_length(LENGTH_BYTES).new_codec();
+        frames.set_max_frame_length(bounds::FIRST_FRAME_BYTES);
+        let decoder = FrameDecoder { frames, cipher: None, decrypted: BytesMut::new() };
+        Self(FramedRead::with_capacity(stream, decoder, bounds::READ_BYTES))
     }
 
     /// Sets the longest frame that is accepted from now on, in bytes.
     pub fn set_limit(&mut self, bytes: usize) {
-        self.0.decoder_mut().set_max_frame_length(bytes);
+        self.0.decoder_mut().frames.set_max_frame_length(bytes);
+    }
+
+    /// Decrypts all bytes after the last frame that was returned.
+    pub fn decrypt_with(&mut self, cipher: Rc<Cipher>) {
+        self.0.decoder_mut().cipher = Some(cipher);
     }
 
     /// Waits for the next frame, and returns it without its length field.
     ///
     /// # Errors
-    /// The stream has ended or failed, or the frame is too long. The reason is given in words.
+    /// The stream has ended or failed, or the frame is too long or not authentic. The reason is given in words.
     pub async fn next(&mut self) -> Result<BytesMut, String> {
         match self.0.next().await {
             Some(Ok(frame)) => Ok(frame),
-            Some(Err(error)) if error.raw_os_error().is_some() => Err(error.to_string()),
-            Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
-                Err(format!("received a frame larger than {} bytes", self.0.decoder().max_frame_length()))
+            Some(Err(ReadError::Decryption(error))) => Err(error.to_string()),
+            Some(Err(ReadError::Io(error))) if error.raw_os_error().is_some() => Err(error.to_string()),
+            Some(Err(ReadError::Io(error))) if error.kind() == io::ErrorKind::InvalidData => {
+                Err(format!("received a frame larger than {} bytes", self.0.decoder().frames.max_frame_length()))
             }
             // The only other error is an end in the middle of a frame.
-            Some(Err(_)) | None => Err("the peer closed the connection".to_owned()),
+            Some(Err(ReadError::Io(_))) | None => Err("the peer closed the connection".to_owned()),
+        }
+    }
+}
+
+/// Splits a stream into frames, after decrypting it if there is a cipher.
+#[derive(Debug)]
+struct FrameDecoder {
+    frames: LengthDelimitedCodec,
+    cipher: Option<Rc<Cipher>>,
+    /// The decrypted bytes that were not returned in a frame yet.
+    decrypted: BytesMut,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Decryption(#[from] DecryptionError),
+}
+
+impl Decoder for FrameDecoder {
+    type Item = BytesMut;
+    type Error = ReadError;
+
+    fn decode(&mut self, wire: &mut BytesMut) -> Result<Option<BytesMut>, ReadError> {
+        let Some(cipher) = &self.cipher else { return Ok(self.frames.decode(wire)?) };
+        loop {
+            let frame = self.frames.decode(&mut self.decrypted)?;
+            if frame.is_some() || !cipher.decrypt(wire, &mut self.decrypted)? {
+                return Ok(frame);
+            }
         }
     }
 }
@@ -240,17 +287,28 @@ pub fn read(bytes: &[u8]) -> Result<Frame<'_>, String> {
 /// # Errors
 /// The bytes are not an introduction, or one of another version.
 pub fn read_introduction(bytes: &[u8]) -> Result<Handshake, HandshakeError> {
-    // The number of the frame's kind and the version come first in every version. So another version is recognized even
-    // if the rest of its introduction differs.
-    let first: Result<(u32, ProtocolVersion), _> = postcard::from_bytes(bytes);
-    let missing = || HandshakeError("the peer did not start with a handshake".to_owned());
-    let Ok((0, version)) = first else { return Err(missing()) };
-    version.check()?;
+    read_version(bytes)?.check()?;
     match read(bytes) {
         Ok(Frame::Introduction(introduction)) => Ok(*introduction),
-        Ok(_) => Err(missing()),
+        Ok(_) => Err(missing_handshake()),
         Err(error) => Err(HandshakeError(format!("the peer sent an invalid handshake: {error}"))),
     }
+}
+
+/// Decodes the beginning of a connection's first frame. The number of the frame's kind and the version come first in
+/// every version, so another version is recognized even if the rest differs.
+///
+/// # Errors
+/// The bytes do not begin like an introduction.
+pub fn read_version(bytes: &[u8]) -> Result<ProtocolVersion, HandshakeError> {
+    match postcard::from_bytes(bytes) {
+        Ok((0u32, version)) => Ok(version),
+        Ok(_) | Err(_) => Err(missing_handshake()),
+    }
+}
+
+fn missing_handshake() -> HandshakeError {
+    HandshakeError("the peer did not start with a handshake".to_owned())
 }
 
 #[cfg(test)]
@@ -398,8 +456,8 @@ mod tests {
         let refused = |bytes: &[u8]| read_introduction(bytes).unwrap_err().to_string();
         assert_eq!(refused(b""), "the peer did not start with a handshake");
         assert_eq!(refused(b"GET / HTTP/1.1"), "the peer did not start with a handshake");
-        let newer = postcard::to_stdvec(&(0u32, ("splitbrain", 2u32), "whatever comes then")).unwrap();
-        assert!(refused(&newer).starts_with("the peer uses version 2"), "{}", refused(&newer));
+        let newer = postcard::to_stdvec(&(0u32, ("splitbrain", 3u32), "whatever comes then")).unwrap();
+        assert!(refused(&newer).starts_with("the peer uses version 3"), "{}", refused(&newer));
         let cut = postcard::to_stdvec(&(0u32, ProtocolVersion::ours(), "main")).unwrap();
         assert!(refused(&cut).starts_with("the peer sent an invalid handshake"), "{}", refused(&cut));
         let mut whole = body(&Frame::Introduction(Box::new(introduction())));

@@ -11,6 +11,9 @@ use splitbrain_core::base::{NodeName, Span};
 const PRODUCT: &str = "splitbrain";
 /// The version of the protocol between nodes.
 const VERSION: u32 = 1;
+/// The version that announces a key exchange. The frames of [`VERSION`] follow it, encrypted. So a new
+/// version of the protocol needs two unused numbers.
+const ENCRYPTED_VERSION: u32 = 2;
 
 /// The beginning of an introduction, which is equal in all versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +48,28 @@ pub struct Handshake {
 #[error("{0}")]
 pub struct HandshakeError(pub String);
 
+impl HandshakeError {
+    /// The other end has another secret.
+    #[must_use]
+    pub fn wrong_secret() -> Self {
+        Self("it has a different secret; use the same --secret-file on all nodes".to_owned())
+    }
+
+    /// Only this node has a secret.
+    #[must_use]
+    pub fn missing_secret() -> Self {
+        let text = "it has no secret, but one is required; use the same --secret-file on all nodes, and upgrade those \
+                    that lack this option";
+        Self(text.to_owned())
+    }
+
+    /// Only the other end has a secret.
+    #[must_use]
+    pub fn unexpected_secret() -> Self {
+        Self("it has a secret, but the server has none; use the same --secret-file on all nodes".to_owned())
+    }
+}
+
 impl ProtocolVersion {
     /// Returns the version of this program.
     #[must_use]
@@ -52,13 +77,22 @@ impl ProtocolVersion {
         Self { product: PRODUCT.to_owned(), version: VERSION }
     }
 
+    /// Returns the version with which a key exchange begins.
+    #[must_use]
+    pub fn encrypted() -> Self {
+        Self { version: ENCRYPTED_VERSION, ..Self::ours() }
+    }
+
     /// Checks that this program can read the rest of the introduction.
     ///
     /// # Errors
-    /// The other end runs another version, or is another program.
+    /// The other end runs another version, begins a key exchange, or is another program.
     pub fn check(&self) -> Result<(), HandshakeError> {
         if self.product != PRODUCT {
             return Err(HandshakeError("the peer is not a splitbrain server or client".to_owned()));
+        }
+        if self.version == ENCRYPTED_VERSION {
+            return Err(HandshakeError::unexpected_secret());
         }
         if self.version != VERSION {
             let text = format!(
@@ -207,8 +241,8 @@ mod tests {
         for (introduction, expected) in cases {
             assert_eq!(own.check(&introduction).unwrap_err().to_string(), expected);
         }
-        let newer = ProtocolVersion { version: 2, ..ProtocolVersion::ours() };
-        assert!(newer.check().unwrap_err().to_string().starts_with("the peer uses version 2"));
+        let newer = ProtocolVersion { version: 3, ..ProtocolVersion::ours() };
+        assert!(newer.check().unwrap_err().to_string().starts_with("the peer uses version 3"));
         let foreign = ProtocolVersion { product: "etcd".to_owned(), ..ProtocolVersion::ours() };
         assert!(foreign.check().unwrap_err().to_string().starts_with("the peer is not a splitbrain"));
     }

@@ -21,7 +21,8 @@
 //! 4. The response returns the same way, and `console/terminal.rs` prints it above the line that is being typed.
 //!
 //! Before that, the cluster has to be [bootstrapped](founding), and each connection begins with a handshake
-//! (`handshake.rs`).
+//! (`handshake.rs`). If the nodes have a [secret], a key exchange (`key_exchange.rs`) comes first, and everything after
+//! it is encrypted (`cipher.rs`).
 //!
 //! # Guarantees
 //!
@@ -29,15 +30,19 @@
 //! 2. No received data crashes a server. A frame that a correct node would not send closes its connection, and changes
 //!    nothing else.
 //! 3. All data that is kept for other nodes is [bounded](bounds).
+//! 4. With a secret, the server or client sees no frame of a node that lacks the secret.
 //!
-//! The clock, random numbers and signals enter through one file, `system.rs`.
+//! The clock, random numbers and signals enter through one file, `system.rs`. Only the Noise library takes its own random
+//! numbers, for keys.
 //!
 //! # Not implemented
 //!
-//! Encryption and authentication: any program that reaches a server's port can act as a client or as a server. By
-//! default servers listen only on this machine. Membership changes are not implemented either.
+//! Permissions: a program that has the secret can act as any client or server. Without a secret, so can any program
+//! that reaches a server's port; by default servers listen only on this machine. Membership changes are not implemented
+//! either.
 
 pub mod bounds;
+mod cipher;
 pub mod client;
 pub mod cluster;
 mod connection;
@@ -47,11 +52,16 @@ pub mod folder;
 pub mod founding;
 mod frame;
 mod handshake;
+mod key_exchange;
 pub mod members;
+mod message_log;
 mod nomination;
 pub mod options;
+mod outbound;
 mod peers;
 pub mod recording;
+mod refusal_log;
+pub mod secret;
 pub mod server;
 pub mod system;
 mod timer_queue;

@@ -12,22 +12,23 @@ use std::rc::Rc;
 
 use bytes::BytesMut;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::task::JoinSet;
 
 use crate::cluster::{ClusterAddresses, ServerAddress};
-use crate::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent};
+use crate::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent, Opener};
 use crate::frame::{self, AnswerFrame, ClientFrame, Frame, PeerLink};
 use crate::handshake::{Handshake, HandshakeError};
-use crate::options::{RemarkPrinter, ShownMessages, StandaloneOptions};
+use crate::key_exchange::KeyExchangeError;
+use crate::message_log::MessageLog;
+use crate::options::{HandshakeSlots, RemarkPrinter, StandaloneOptions};
+use crate::refusal_log::RefusalLog;
+use crate::secret::Secret;
+use crate::system::RealClock;
 use crate::timer_queue::TimerQueue;
 use crate::{bounds, dialing, system};
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::machine::{Message, Payload};
-use splitbrain_core::trace::is_heartbeat;
-
-/// The longest message that `--debug` shows in full, in characters. Copies of logs and large values are longer.
-const SHOWN_CHARACTERS: usize = 10_000;
 
 /// The connections of a node.
 pub struct Peers {
@@ -59,13 +60,12 @@ pub struct Peers {
     next_look: Time,
     /// Events about connections that this node has closed itself.
     events: VecDeque<PeerEvent>,
-    /// The refusals between this node and servers that it has dialed, in either direction.
-    refusals: BTreeMap<NodeName, String>,
-    /// The refusals that were printed. Each is printed once, however often a node tries to connect.
-    told_refusals: BTreeSet<String>,
-    shown_messages: ShownMessages,
-    /// The message that was printed last, so that a broadcast is printed in full only once.
-    last_shown: String,
+    secret: Option<Secret>,
+    handshakes: HandshakeSlots,
+    refusals: RefusalLog,
+    /// The clock of `refusals`.
+    clock: RealClock,
+    messages: MessageLog,
     remarks: RemarkPrinter,
 }
 
@@ -73,12 +73,11 @@ pub struct Peers {
 type EncodedMessage = (Rc<dyn Message>, Rc<[u8]>);
 
 /// The node at the other end of a connection.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum RemoteEnd {
     /// A node that has connected to this one, and has not introduced itself.
     Stranger,
     /// A server that this node has dialed, and that has not answered yet.
-    Dialed(NodeName),
+    Dialed { server: NodeName, _slot: OwnedSemaphorePermit },
     /// A node that has introduced itself, and was admitted.
     Admitted(NodeName),
 }
@@ -92,8 +91,10 @@ pub enum PeerEvent {
     Frame(NodeName, BytesMut),
     /// The connection with an admitted node has ended, with the reason in words.
     Lost(NodeName, String),
-    /// A server cannot be reached, or refuses this node, or another node runs at its address.
+    /// A server cannot be reached.
     Unreachable(NodeName),
+    /// A server refuses this node, or this node refuses what runs at the server's address. The text was printed.
+    Refused(NodeName, String),
 }
 
 impl Peers {
@@ -116,10 +117,11 @@ impl Peers {
             unpushed: BTreeSet::new(),
             next_look: Time(0),
             events: VecDeque::new(),
-            refusals: BTreeMap::new(),
-            told_refusals: BTreeSet::new(),
-            shown_messages: options.shown_messages,
-            last_shown: String::new(),
+            secret: options.secret.clone(),
+            handshakes: options.handshakes.clone(),
+            refusals: RefusalLog::default(),
+            clock: RealClock::begin(),
+            messages: MessageLog::new(options.shown_messages, Rc::clone(&remarks)),
             remarks,
         }
     }
@@ -128,7 +130,8 @@ impl Peers {
     pub fn dial(&mut self, cluster: &ClusterAddresses, is_chosen: impl Fn(NodeName) -> bool) {
         for (&server, address) in cluster.addresses.iter().filter(|(server, _)| is_chosen(**server)) {
             let lost = Rc::clone(self.dialers.entry(server).or_default());
-            self.tasks.spawn_local(dialing::dial(server, address.clone(), Rc::clone(&self.inbox), lost));
+            let slots = self.handshakes.of(server);
+            self.tasks.spawn_local(dialing::dial(server, address.clone(), slots, Rc::clone(&self.inbox), lost));
         }
     }
 
@@ -154,26 +157,23 @@ impl Peers {
                     self.close_oldest_stranger();
                     self.open(stream, RemoteEnd::Stranger);
                 }
-                InboxEvent::Dialed(server, stream) => {
-                    let id = self.open(stream, RemoteEnd::Dialed(server));
+                InboxEvent::Dialed(server, stream, slot) => {
+                    let id = self.open(stream, RemoteEnd::Dialed { server, _slot: slot });
                     // The node that has dialed introduces itself first. The other one answers if it admits this node.
                     self.introduce_self(id);
                 }
-                InboxEvent::Unreachable(server) => {
-                    // The server cannot be reached now, so an earlier refusal is no longer the reason.
-                    self.refusals.remove(&server);
-                    return Some(PeerEvent::Unreachable(server));
-                }
+                InboxEvent::Unreachable(server) => return Some(PeerEvent::Unreachable(server)),
                 InboxEvent::Unknown(server, why) => {
-                    self.remark_once(format!("cannot resolve the host name of {} yet: {why}", server.in_words()));
+                    self.remark_once(&format!("cannot resolve the host name of {} yet: {why}", server.in_words()));
                     return Some(PeerEvent::Unreachable(server));
                 }
+                InboxEvent::Unauthenticated(id, error) => self.take_failed_key_exchange(id, *error),
                 InboxEvent::Closed(id, why) => self.close(id, &why),
                 InboxEvent::Frame(id, frame) => match self.connections.get(&id) {
                     // The connection is about to be closed, because the other end does not read.
                     Some((connection, _)) if connection.is_overfull() => {}
                     Some((_, RemoteEnd::Admitted(node))) => return Some(PeerEvent::Frame(*node, frame)),
-                    Some((_, RemoteEnd::Stranger | RemoteEnd::Dialed(_))) => self.take_introduction(id, &frame),
+                    Some((_, RemoteEnd::Stranger | RemoteEnd::Dialed { .. })) => self.take_introduction(id, &frame),
                     None => {}
                 },
             }
@@ -183,13 +183,15 @@ impl Peers {
     fn open(&mut self, stream: TcpStream, end: RemoteEnd) -> ConnectionId {
         self.opened += 1;
         let id = ConnectionId(self.opened);
-        self.connections.insert(id, (Connection::open(id, stream, Rc::clone(&self.inbox)), end));
+        let opener = if matches!(end, RemoteEnd::Stranger) { Opener::OtherEnd } else { Opener::ThisNode };
+        let connection = Connection::open(id, stream, opener, self.secret.clone(), Rc::clone(&self.inbox));
+        self.connections.insert(id, (connection, end));
         id
     }
 
     /// Closes the oldest connection without an introduction if there are too many of them.
     fn close_oldest_stranger(&mut self) {
-        let strangers = self.connections.iter().filter(|(_, (_, end))| *end == RemoteEnd::Stranger);
+        let strangers = self.connections.iter().filter(|(_, (_, end))| matches!(end, RemoteEnd::Stranger));
         // Connections are numbered in the order in which they were opened, so the first one is the oldest.
         let strangers: Vec<_> = strangers.map(|(id, _)| *id).collect();
         if strangers.len() >= bounds::UNKNOWN_CONNECTIONS {
@@ -200,11 +202,8 @@ impl Peers {
     /// Handles the first frame of a connection, which is an introduction or a refusal.
     fn take_introduction(&mut self, id: ConnectionId, frame: &[u8]) {
         let dialed = self.dialed(id);
-        if let (Some(server), Ok(Frame::Refused(why))) = (dialed, frame::read(frame)) {
-            let refusal = format!("{} refused {}: {why}", server.in_words(), self.own.node.in_words());
-            self.refusals.insert(server, refusal.clone());
-            self.remark_once(refusal);
-            return self.close(id, &why);
+        if let (Some(_), Ok(Frame::Refused(why))) = (dialed, frame::read(frame)) {
+            return self.take_refusal(id, &why);
         }
         match frame::read_introduction(frame) {
             Ok(other) => match self.own.check(&other).and_then(|()| other.check_expected(dialed)) {
@@ -215,11 +214,34 @@ impl Peers {
         }
     }
 
+    /// Reports why a key exchange failed, and closes its connection.
+    fn take_failed_key_exchange(&mut self, id: ConnectionId, error: KeyExchangeError) {
+        let Some((connection, _)) = self.connections.get(&id) else { return };
+        // A name that the other end claims is not authenticated, so its address is printed too.
+        let address = connection.remote_address().map(|address| format!(" from {address}")).unwrap_or_default();
+        match (error, self.dialed(id)) {
+            (KeyExchangeError::Closed(why), _) => self.close(id, &why),
+            (KeyExchangeError::RefusedByPeer(why), _) => self.take_refusal(id, &why),
+            (KeyExchangeError::Refused(_, error), Some(server)) => {
+                self.close_refused(id, format!("refused {}: {error}", server.in_words()));
+            }
+            (KeyExchangeError::Refused(claimed, error), None) => {
+                self.close_refused(id, format!("refused {}{address}: {error}", in_words(claimed)));
+            }
+        }
+    }
+
+    /// Handles the refusal by a server that this node has dialed.
+    fn take_refusal(&mut self, id: ConnectionId, why: &str) {
+        let refusal = format!("{} refused {}: {why}", in_words(self.dialed(id)), self.own.node.in_words());
+        self.close_refused(id, refusal);
+    }
+
     /// Returns the server that this node has dialed over a connection, until that server is admitted.
     #[must_use]
     pub fn dialed(&self, id: ConnectionId) -> Option<NodeName> {
         match self.connections.get(&id) {
-            Some((_, RemoteEnd::Dialed(server))) => Some(*server),
+            Some((_, RemoteEnd::Dialed { server, .. })) => Some(*server),
             Some((_, RemoteEnd::Stranger | RemoteEnd::Admitted(_))) | None => None,
         }
     }
@@ -234,21 +256,24 @@ impl Peers {
     pub fn refuse(&mut self, id: ConnectionId, other: Option<NodeName>, error: &HandshakeError) {
         // If this node has dialed the other end, the user knows it as the server at that address, whichever node runs
         // there.
-        let who = self.dialed(id).or(other).map_or_else(|| "a connection".to_owned(), NodeName::in_words);
-        let refusal = format!("refused {who}: {error}");
-        if let Some(server) = self.dialed(id) {
-            self.refusals.insert(server, refusal.clone());
-        }
-        self.remark_once(refusal);
+        let who = in_words(self.dialed(id).or(other));
         self.add(id, &Frame::Refused(error.to_string()).to_bytes());
-        self.close(id, "refused");
+        self.close_refused(id, format!("refused {who}: {error}"));
+    }
+
+    /// Prints a refusal by either end, and closes the connection, whose other end is not admitted.
+    fn close_refused(&mut self, id: ConnectionId, refusal: String) {
+        self.remark_once(&refusal);
+        if let Some((_, RemoteEnd::Dialed { server, .. })) = self.connections.remove(&id) {
+            self.dial_again(server);
+            self.events.push_back(PeerEvent::Refused(server, refusal));
+        }
     }
 
     /// Admits the node at the other end. An earlier connection of the same node is closed.
     pub fn admit(&mut self, id: ConnectionId, node: NodeName) {
         let Some((connection, end)) = self.connections.get_mut(&id) else { return };
         connection.identify(node);
-        self.refusals.remove(&node);
         *end = RemoteEnd::Admitted(node);
         if let Some(earlier) = self.admitted.insert(node, id) {
             self.connections.remove(&earlier);
@@ -264,22 +289,26 @@ impl Peers {
 
     /// Closes a connection. Frames that wait for it are lost, except for those that the kernel accepts now.
     fn close(&mut self, id: ConnectionId, why: &str) {
-        let event = match self.connections.remove(&id) {
+        let (node, event) = match self.connections.remove(&id) {
             None | Some((_, RemoteEnd::Stranger)) => return,
-            Some((_, RemoteEnd::Dialed(server))) => PeerEvent::Unreachable(server),
+            Some((_, RemoteEnd::Dialed { server, .. })) => (server, PeerEvent::Unreachable(server)),
             Some((_, RemoteEnd::Admitted(node))) => {
                 self.admitted.remove(&node);
-                PeerEvent::Lost(node, why.to_owned())
+                (node, PeerEvent::Lost(node, why.to_owned()))
             }
         };
+        self.dial_again(node);
+        self.events.push_back(event);
+    }
+
+    /// Tells the task that dials a node, if there is one, that its connection is closed.
+    fn dial_again(&self, node: NodeName) {
         // The node may be connected again over another connection. Then there is no need to dial it.
-        if let PeerEvent::Unreachable(node) | PeerEvent::Lost(node, _) = &event
-            && !self.is_connected(*node)
-            && let Some(dialer) = self.dialers.get(node)
+        if !self.is_connected(node)
+            && let Some(dialer) = self.dialers.get(&node)
         {
             dialer.notify_one();
         }
-        self.events.push_back(event);
     }
 
     /// Notes that a node sends keepalives. From now on, its connection is closed when they stop.
@@ -319,28 +348,16 @@ impl Peers {
     }
 
     /// Prints a remark, unless it was already printed.
-    fn remark_once(&mut self, text: String) {
-        if self.told_refusals.contains(&text) {
-            return;
+    fn remark_once(&mut self, text: &str) {
+        if let Some(remark) = self.refusals.note(self.clock.now(), text) {
+            (self.remarks)(&remark);
         }
-        (self.remarks)(&text);
-        // The texts come from other nodes, which could send any number of different ones.
-        if self.told_refusals.len() >= bounds::REFUSALS {
-            self.told_refusals.clear();
-        }
-        self.told_refusals.insert(text);
     }
 
     /// Returns whether a node is connected and admitted.
     #[must_use]
     pub fn is_connected(&self, node: NodeName) -> bool {
         self.admitted.contains_key(&node)
-    }
-
-    /// Returns a refusal between this node and a server that it has dialed, if there is any.
-    #[must_use]
-    pub fn refusal(&self) -> Option<&str> {
-        self.refusals.values().next().map(String::as_str)
     }
 
     /// Returns the connected servers. Servers sort before clients, so this does not iterate over thousands of clients.
@@ -393,7 +410,7 @@ impl Peers {
         if self.is_cut(to) {
             return;
         }
-        self.show(now, self.own.node, to, payload);
+        self.messages.show(now, self.own.node, to, payload);
         if self.delay == Span(0) && self.connection(to).is_none_or(Connection::is_overfull) {
             // Encoding takes time and memory, and a client that does not read its answers may have asked for gigabytes.
             return;
@@ -417,7 +434,7 @@ impl Peers {
     pub fn receive(&mut self, now: Time, from: NodeName, payload: &Payload) -> bool {
         let gets_through = !self.is_cut(from);
         if gets_through {
-            self.show(now, from, self.own.node, payload);
+            self.messages.show(now, from, self.own.node, payload);
         }
         gets_through
     }
@@ -474,29 +491,9 @@ impl Peers {
             Payload::Text(_) | Payload::Packet(_) => unreachable!("machines in this process return neither"),
         }
     }
+}
 
-    /// Prints a message if `--debug` asks for it: `12.034567 s1 -> s2 accept {"ballot":…}`.
-    fn show(&mut self, now: Time, from: NodeName, to: NodeName, payload: &Payload) {
-        let kind = payload.kind();
-        match self.shown_messages {
-            ShownMessages::None => return,
-            ShownMessages::Most if is_heartbeat(kind) => return,
-            ShownMessages::Most | ShownMessages::All => {}
-        }
-        let mut json = Vec::new();
-        payload.encode(&mut json);
-        let json = String::from_utf8_lossy(&json);
-        // The type is already printed before the fields.
-        let fields = json.strip_prefix('{').unwrap_or(&json);
-        let fields = fields.strip_prefix(&format!("\"type\":\"{kind}\"")).unwrap_or(fields).trim_start_matches(',');
-        let shown = match fields.char_indices().nth(SHOWN_CHARACTERS) {
-            Some((end, _)) => format!("{}… ({} bytes)", &fields[..end], json.len()),
-            None => fields.to_owned(),
-        };
-        // A message to several servers is printed in full only once.
-        let message = format!("{kind} {{{shown}");
-        let before = std::mem::replace(&mut self.last_shown, message.clone());
-        let message = if before == message { format!("{kind} (same as before)") } else { message };
-        (self.remarks)(&format!("{now} {from} -> {to} {message}"));
-    }
+/// Names the other end of a connection in a refusal.
+fn in_words(node: Option<NodeName>) -> String {
+    node.map_or_else(|| "a connection".to_owned(), NodeName::in_words)
 }

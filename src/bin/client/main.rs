@@ -12,7 +12,6 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::{PROTOCOLS, node};
-use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_standalone::arguments::{ClientArguments, ClientSubcommand};
 use splitbrain_standalone::console;
@@ -42,7 +41,7 @@ fn main() -> ExitCode {
     match (arguments.command, arguments.id) {
         (Some(ClientSubcommand::Bench(bench)), _) => console::exit(load::put_load(&bench)),
         (None, Some(id)) => {
-            let options = arguments.cluster.options(NodeName::client(id)).map_err(FatalError::from);
+            let options = arguments.cluster.options(NodeName::client(id));
             let (shown_messages, recording) = (arguments.debug.shown, arguments.record);
             let timeout = arguments.timeout.map(Span::seconds);
             let options = options.map(|options| StandaloneOptions { shown_messages, recording, timeout, ..options });

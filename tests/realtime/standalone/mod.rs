@@ -21,6 +21,8 @@ mod open_port;
 mod operations;
 mod recording;
 mod refusals;
+mod rejected_clients;
+mod secrets;
 mod sessions;
 mod silence;
 mod terminal;

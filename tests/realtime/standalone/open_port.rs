@@ -1,6 +1,6 @@
 //! Invalid input at a server's port: the connection is closed, other clients are served, and memory is bounded.
 //!
-//! There is no authentication, so a connection can claim to be a server of the cluster. What it can do then is bounded, too.
+//! Without a secret, a connection can claim to be a server of the cluster. What it can do then is bounded, too.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -150,7 +150,7 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
     let standing = DiskStanding { disk: DiskNumber(1), founding: None };
     let server = |number| Introduction::of_server(PAXOS, number, standing.clone());
     let cases = [
-        (Introduction { version: 2, ..client.clone() }, "the peer uses version 2"),
+        (Introduction { version: 3, ..client.clone() }, "the peer uses version 3"),
         (Introduction { product: "etcd".to_owned(), ..client.clone() }, "is not a splitbrain server or client"),
         (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it belongs to the cluster \"lab\""),
         (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it was started with --protocol raft"),

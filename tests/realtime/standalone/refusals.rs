@@ -1,4 +1,4 @@
-//! Nodes that were started with other options than the cluster are refused, and both ends say why.
+//! Servers that were started with other options than the cluster are refused, and both ends say why.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -7,7 +7,7 @@ use std::process::Command;
 use super::harness::{Addresses, Cluster, Console, Plan, under_both};
 use crate::support::messages::message;
 
-/// The other options of server 2 or client 1.
+/// The other options of server 2.
 struct Otherwise {
     plan: Plan,
     /// The reason that both ends print.
@@ -21,7 +21,7 @@ fn delayed() -> Otherwise {
     }
 }
 
-/// The mistakes that are refused for servers and clients.
+/// The mistakes about the cluster.
 fn foreign() -> [Otherwise; 3] {
     let right = Plan::of("raft");
     [
@@ -54,28 +54,6 @@ fn a_server_that_was_started_otherwise_is_refused() {
         cluster.start(2);
         cluster.server(1).wait_for_remark("connected to server 2");
     }
-}
-
-/// A client takes over the servers' delay.
-#[test]
-#[ignore = "slow"]
-fn a_client_that_was_started_otherwise_is_refused() {
-    let mut cluster = Cluster::running(&Plan::of("raft"));
-    for otherwise in foreign() {
-        let mut command = cluster.client_command_of(&otherwise.plan, &["1"]);
-        let client = Console::start("client 1".to_owned(), &mut command);
-        cluster.server(1).wait_for_remark(&format!("refused client 1: {}", otherwise.why));
-        client.wait_for_remark(&format!("server 1 refused client 1: {}", otherwise.why));
-    }
-    // What an operation waits for is that, too.
-    let mut command = cluster.client_command_of(&Plan::of("gossip"), &["1", "--timeout", "3"]);
-    let mut client = Console::start("client 1".to_owned(), &mut command);
-    client.type_line("put 'a' 1");
-    let why = "server 1 refused client 1: it was started with --protocol gossip, but server 1 uses raft";
-    client.wait_for_remark(&format!("`put 'a' 1` is waiting: {why}"));
-    client.wait_for_remark(&format!("timed out waiting for a response (--timeout): {why}"));
-    assert_eq!(client.wait_until_it_leaves().1, Some(5));
-    assert_eq!(cluster.client(1).ask("put 'a' 1"), "success");
 }
 
 #[test]

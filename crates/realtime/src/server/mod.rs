@@ -87,14 +87,14 @@ fn cannot_listen(own: NodeName, address: &ServerAddress, source: io::Error) -> S
     SystemError { attempt: format!("listen on {address} ({hint})"), source }
 }
 
-/// Returns a warning if other machines can reach the server, or if none can although `address` suggests it. `place` is
-/// the actual address.
-fn who_can_join(address: &ServerAddress, place: SocketAddr) -> Option<String> {
-    let is_local = place.ip().is_loopback();
+/// Returns a warning if other machines can reach a server without a secret, or if none can although `address` suggests
+/// it. `place` is the actual address.
+fn who_can_join(address: &ServerAddress, place: SocketAddr, has_secret: bool) -> Option<String> {
+    let is_local = place.ip().to_canonical().is_loopback();
     if !is_local {
-        Some(format!(
+        (!has_secret).then(|| format!(
             "anyone who can reach {place} can join as a client or server: there is no authentication or encryption; \
-             allow access only from the cluster's machines"
+             start all nodes with --secret-file FILE"
         ))
     } else if address.is_named() && !address.host.eq_ignore_ascii_case("localhost") {
         Some(format!(
@@ -149,7 +149,7 @@ impl RunningServer {
         let mut peers = Peers::new(&options, None, Rc::clone(&remarks));
         let place = peers.listen(&listen).await.map_err(|source| cannot_listen(own, &listen, source))?;
         remarks(&format!("{} is listening on {place}; its data directory is {}", own.in_words(), path.display()));
-        if let Some(remark) = who_can_join(&listen, place) {
+        if let Some(remark) = who_can_join(&listen, place, options.secret.is_some()) {
             remarks(&remark);
         }
         if !folder.can_be_synced()? {
@@ -254,7 +254,7 @@ impl RunningServer {
             PeerEvent::Introduced(id, other) => self.admit_or_refuse(id, &other),
             PeerEvent::Frame(node, bytes) => self.take_frame(node, &bytes),
             // The dialer keeps trying by itself.
-            PeerEvent::Unreachable(_) => Ok(()),
+            PeerEvent::Unreachable(_) | PeerEvent::Refused(..) => Ok(()),
             PeerEvent::Lost(node, why) => {
                 if node.is_server() {
                     (self.remarks)(&format!("lost the connection to {}: {why}", node.in_words()));
@@ -414,11 +414,18 @@ mod tests {
     fn who_can_join_is_said_where_it_needs_care() {
         let said = |host: &str, place: &str| {
             let address = ServerAddress { host: host.to_owned(), port: 8001 };
-            who_can_join(&address, format!("{place}:8001").parse().unwrap()).unwrap_or_default()
+            who_can_join(&address, format!("{place}:8001").parse().unwrap(), false).unwrap_or_default()
         };
         assert_eq!((said("127.0.0.1", "127.0.0.1"), said("localhost", "127.0.0.1")), Default::default());
         assert!(said("0.0.0.0", "0.0.0.0").starts_with("anyone who can reach 0.0.0.0:8001 can join"));
         assert!(said("lab-1", "10.0.0.1").starts_with("anyone who can reach 10.0.0.1:8001 can join"));
         assert!(said("lab-1", "127.0.1.1").starts_with("lab-1 resolves to 127.0.1.1 on this machine"));
+    }
+
+    #[test]
+    fn a_secret_replaces_the_warning_about_other_machines() {
+        let place: SocketAddr = "10.0.0.1:8001".parse().unwrap();
+        assert!(who_can_join(&place.into(), place, false).unwrap().contains("--secret-file"));
+        assert_eq!(who_can_join(&place.into(), place, true), None);
     }
 }

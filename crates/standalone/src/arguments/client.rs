@@ -19,6 +19,7 @@ use crate::console::{self, ClusterArguments, DebugArguments};
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
 #[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
+#[command(mut_arg("secret_file", |argument| argument.requires("id")))]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct ClientArguments {
     /// What to do instead of opening a console.
@@ -62,7 +63,7 @@ Exit codes:
   0    normal exit, or end of input
   1    a benchmark operation failed
   2    invalid command line, or an invalid command in piped input
-  3    a server rejected the client
+  3    the servers rejected the client, or another client took its ID
   4    terminal or file error
   5    an operation got no response within --timeout
   130  interrupted";

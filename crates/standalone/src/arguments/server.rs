@@ -22,6 +22,7 @@ const MAX_CHECKPOINT_KIB: u64 = 1024 * 1024;
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
 #[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
+#[command(mut_arg("secret_file", |argument| argument.requires("id")))]
 pub struct ServerArguments {
     /// Number that identifies this server in the cluster
     #[arg(value_name = "ID", value_parser = console::server_number)]

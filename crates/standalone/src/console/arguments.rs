@@ -1,14 +1,18 @@
 //! The command-line options about the cluster, which servers and clients share.
 
+use std::io::Write as _;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
+use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::{NodeKind, NodeName, Span, limits, whole_number};
 use splitbrain_protocols::Protocol;
-use splitbrain_realtime::cluster::{AddressError, ClusterAddresses};
-use splitbrain_realtime::options::{ShownMessages, StandaloneOptions};
+use splitbrain_realtime::cluster::ClusterAddresses;
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::{HandshakeSlots, ShownMessages, StandaloneOptions};
+use splitbrain_realtime::secret::{Secret, SecretError};
 
 /// The protocol of servers if the command line names none.
 const PROTOCOL: &str = "multi-paxos";
@@ -79,6 +83,10 @@ pub struct ClusterArguments {
     /// File that lists the servers and their addresses, one per line, such as `server 1 10.0.0.1:8001`
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
+    /// File with a secret that all nodes share, which authenticates and encrypts their connections. It must have at
+    /// least 32 random bytes (see `master help manual standalone`)
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
     /// Replication protocol, which must be the same on all nodes [default: multi-paxos; gossip for a node that `master`
     /// starts without an ID]
     #[arg(long, value_name = "NAME", value_parser = Protocol::names())]
@@ -93,11 +101,11 @@ impl ClusterArguments {
     /// Returns the options of the node `node` in this cluster.
     ///
     /// # Errors
-    /// The cluster is not possible, or the file that describes it is wrong.
+    /// The cluster is not possible, or the cluster file or the secret file is wrong.
     ///
     /// # Panics
     /// Never: the default protocol exists.
-    pub fn options(&self, node: NodeName) -> Result<StandaloneOptions, AddressError> {
+    pub fn options(&self, node: NodeName) -> Result<StandaloneOptions, FatalError> {
         let cluster = match &self.cluster {
             Some(file) => ClusterAddresses::in_file(file),
             None => ClusterAddresses::on_this_machine(self.servers, self.port),
@@ -107,6 +115,8 @@ impl ClusterArguments {
         Ok(StandaloneOptions {
             node,
             cluster: cluster?,
+            secret: self.secret_file.as_deref().map(read_secret).transpose()?,
+            handshakes: HandshakeSlots::default(),
             protocol,
             delay,
             shown_messages: ShownMessages::None,
@@ -124,6 +134,16 @@ impl ClusterArguments {
         let name = self.protocol.as_deref()?;
         Some(Protocol::named(name).expect("the argument parser offers only names of protocols"))
     }
+}
+
+/// Reads a secret file, and prints a warning if it is not private.
+fn read_secret(path: &Path) -> Result<Secret, SecretError> {
+    let (secret, warning) = Secret::in_file(path)?;
+    if let Some(warning) = warning {
+        // An error means that nobody reads standard error.
+        let _ = writeln!(standard_error(), "warning: {warning}");
+    }
+    Ok(secret)
 }
 
 #[cfg(test)]

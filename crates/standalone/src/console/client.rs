@@ -34,19 +34,16 @@ pub fn run_client(options: StandaloneOptions) -> Result<Verdict, FatalError> {
     });
     // From now on remarks are written at once. One that waits for the next prompt would be lost.
     terminal.restore();
-    Ok(match result {
-        Ok(ClientExit { verdict, unanswered }) => {
-            for (operation, was_sent) in unanswered {
-                let fate = if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
-                printer.remark(&format!("`{}` {fate}", printed::typed(&operation)));
-            }
-            verdict
-        }
-        Err(error) => {
-            printer.remark(&format!("error: {error}"));
-            error.verdict()
-        }
-    })
+    let ClientExit { result, unanswered } =
+        result.unwrap_or_else(|error| ClientExit { result: Err(error), unanswered: Vec::new() });
+    for (operation, was_sent) in unanswered {
+        let fate = if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
+        printer.remark(&format!("`{}` {fate}", printed::typed(&operation)));
+    }
+    Ok(result.unwrap_or_else(|error| {
+        printer.remark(&format!("error: {error}"));
+        error.verdict()
+    }))
 }
 
 /// The client, as its console sees it.

@@ -17,7 +17,7 @@ pub use cluster::Cluster;
 pub use console::{Console, ended};
 pub use history::{Answered, Asked, Block, read_chain};
 pub use load::{Draws, Load};
-pub use plan::{Addresses, Plan};
+pub use plan::{Addresses, Plan, SECRET, WITH_OTHER_SECRET, WITH_SECRET};
 pub use relay::Relay;
 
 use std::thread;

@@ -1,9 +1,16 @@
 //! Starts the nodes of a cluster: their options and command lines.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use super::cluster::Cluster;
+
+/// The secret of nodes that are started [`WITH_SECRET`].
+pub const SECRET: &str = "dGhlIHNlY3JldCBvZiBhbGwgdGhlIHRlc3RzIGhlcmU=";
+/// Arguments for the nodes of a [cluster with secrets](Cluster::with_secrets).
+pub const WITH_SECRET: &[&str] = &["--secret-file", "secret"];
+pub const WITH_OTHER_SECRET: &[&str] = &["--secret-file", "other-secret"];
 
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -36,6 +43,17 @@ impl Plan {
 }
 
 impl Cluster {
+    /// A cluster without running servers, with two secret files in its folder.
+    pub fn with_secrets(plan: Plan) -> Self {
+        let cluster = Self::planned(plan);
+        for (arguments, secret) in [(WITH_SECRET, format!("{SECRET}\n")), (WITH_OTHER_SECRET, format!("{SECRET}!\n"))] {
+            let path = cluster.path(arguments[1]);
+            fs::write(&path, secret).expect("the folder can be written");
+            fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("the file is ours");
+        }
+        cluster
+    }
+
     /// `server …` in the cluster's folder.
     pub fn server_command(&self, arguments: &[&str]) -> Command {
         self.server_command_of(&self.plan, arguments)

@@ -1,8 +1,8 @@
-//! A network that loses everything from one moment on: a relay that stops forwarding, and closes nothing.
+//! An untrusted network: a relay that records what it forwards, and can change a bit or stop without closing anything.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -19,6 +19,10 @@ struct Shared {
     silences: AtomicU32,
     /// The ends of silent connections, which stay open as long as the relay.
     silent: Mutex<Vec<[TcpStream; 2]>>,
+    /// The bytes of each connection so far: those to the server, then those from it.
+    recordings: Mutex<Vec<Vec<u8>>>,
+    /// Whether to change the next bytes from the server.
+    must_flip: AtomicBool,
 }
 
 impl Relay {
@@ -35,8 +39,10 @@ impl Relay {
                 let began = shared.silences.load(Ordering::Relaxed);
                 for (from, to) in [(&near, &far), (&far, &near)] {
                     let ends = [from, to].map(|end| end.try_clone().expect("a socket"));
-                    let shared = Arc::clone(&shared);
-                    thread::spawn(move || forward(ends, &shared, began));
+                    let mut recordings = shared.recordings.lock().unwrap();
+                    let (shared, index) = (Arc::clone(&shared), recordings.len());
+                    recordings.push(Vec::new());
+                    thread::spawn(move || forward(ends, &shared, began, index));
                 }
             }
         });
@@ -47,14 +53,29 @@ impl Relay {
     pub fn fall_silent(&self) {
         self.shared.silences.fetch_add(1, Ordering::Relaxed);
     }
+
+    /// Returns the bytes of each connection so far: those to the server, then those from it.
+    pub fn recordings(&self) -> Vec<Vec<u8>> {
+        self.shared.recordings.lock().unwrap().clone()
+    }
+
+    /// Flips the last bit of the next bytes that the server sends.
+    pub fn flip_a_bit_from_the_server(&self) {
+        self.shared.must_flip.store(true, Ordering::Relaxed);
+    }
 }
 
-fn forward([mut from, mut to]: [TcpStream; 2], shared: &Shared, began: u32) {
+fn forward([mut from, mut to]: [TcpStream; 2], shared: &Shared, began: u32, recording: usize) {
+    let is_from_server = recording % 2 == 1;
     let mut buffer = [0; 4096];
     loop {
         let count = from.read(&mut buffer).unwrap_or(0);
         if shared.silences.load(Ordering::Relaxed) != began {
             return shared.silent.lock().unwrap().push([from, to]);
+        }
+        shared.recordings.lock().unwrap()[recording].extend(&buffer[..count]);
+        if count > 0 && is_from_server && shared.must_flip.swap(false, Ordering::Relaxed) {
+            buffer[count - 1] ^= 1;
         }
         if count == 0 || to.write_all(&buffer[..count]).is_err() {
             // Either end may have closed it already.

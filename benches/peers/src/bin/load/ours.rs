@@ -13,7 +13,7 @@ use splitbrain_protocols::Protocol;
 use splitbrain_protocols::node::DEFAULT_CLUSTER;
 use splitbrain_realtime::client::{ClientHandle, run_here};
 use splitbrain_realtime::cluster::ClusterAddresses;
-use splitbrain_realtime::options::{RemarkPrinter, ShownMessages, StandaloneOptions};
+use splitbrain_realtime::options::{HandshakeSlots, RemarkPrinter, ShownMessages, StandaloneOptions};
 use tokio::task::spawn_local;
 
 use crate::system::{Connecting, Failure};
@@ -70,6 +70,8 @@ fn begin(node: NodeName, cluster: ClusterAddresses, protocol: &'static Protocol)
     let options = StandaloneOptions {
         node,
         cluster,
+        secret: None,
+        handshakes: HandshakeSlots::default(),
         protocol,
         delay: Span(0),
         shown_messages: ShownMessages::None,

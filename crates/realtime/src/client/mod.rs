@@ -5,20 +5,24 @@
 //! without an answer.
 //!
 //! An operation waits until it is answered. Meanwhile the client prints at intervals what the operation waits for.
+//! If the servers reject the client, it ends with an error.
+
+mod rejection;
+mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits, listed};
+use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
 use splitbrain_core::machine::{AnyInput, Payload, Setup};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::{Completion, Response, ServerRole, printed};
+use splitbrain_core::wire::{Completion, Response, ServerRole};
 use splitbrain_protocols::{Consistency, node};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::bounds;
-use crate::cluster::servers_in_words;
+use crate::client::rejection::Rejections;
 use crate::engine::{Engine, FatalError};
 use crate::frame::{self, Frame, ServerStatus};
 use crate::nomination::Nominee;
@@ -41,10 +45,10 @@ pub enum ClientCommand {
 }
 
 /// How a client ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct ClientExit {
-    /// The verdict with which the process ends.
-    pub verdict: Verdict,
+    /// The verdict with which the process ends, or why the client could not continue.
+    pub result: Result<Verdict, FatalError>,
     /// The operations without an answer, in order. The flag says whether a server may have received the operation.
     pub unanswered: Vec<(Operation, bool)>,
 }
@@ -69,7 +73,7 @@ pub type ServerWatcher = Box<dyn Fn(ServerNotice)>;
 /// started.
 ///
 /// # Errors
-/// The client cannot start, or cannot continue.
+/// The client cannot start.
 pub fn run(
     options: StandaloneOptions,
     remarks: RemarkPrinter,
@@ -80,13 +84,13 @@ pub fn run(
         let mut client = Client::begin(options, remarks)?;
         let (handle, commands) = ClientHandle::new();
         begun(handle)?;
-        let verdict = tokio::select! {
+        let result = tokio::select! {
             // `biased` polls in this order, so a signal ends even a busy client at once.
             biased;
-            () = signals.received() => Verdict::Interrupted,
-            result = client.run(commands) => result?,
+            () = signals.received() => Ok(Verdict::Interrupted),
+            result = client.run(commands) => result,
         };
-        Ok(ClientExit { verdict, unanswered: client.unanswered() })
+        Ok(ClientExit { result, unanswered: client.unanswered() })
     })?
 }
 
@@ -147,6 +151,7 @@ struct Client {
     expected: BTreeSet<NodeName>,
     /// The time at which the servers in `expected` count as absent.
     expected_until: Time,
+    rejections: Rejections,
     /// Commands for the next turn. A command that needs a server in `expected` stays here until the state of that
     /// server is known.
     commands: Vec<ClientCommand>,
@@ -188,6 +193,7 @@ impl Client {
             engine: None,
             expected: options.cluster.servers().collect(),
             expected_until: clock.now() + bounds::remark_after(options.delay),
+            rejections: Rejections::new(options.cluster.addresses.len()),
             commands: Vec::new(),
             chosen: None,
             attached: None,
@@ -240,6 +246,9 @@ impl Client {
         while let Some(event) = self.peers.next_event() {
             self.take_event(event)?;
         }
+        if let Some(refusal) = self.rejections.fatal() {
+            return Err(FatalError::Rejected(refusal.to_owned()));
+        }
         if self.clock.now() >= self.expected_until {
             self.expected.clear();
         }
@@ -267,6 +276,7 @@ impl Client {
         match event {
             PeerEvent::Introduced(id, server) => {
                 self.peers.admit(id, server.node);
+                self.rejections.note_admitted(server.node);
                 // The first server to introduce itself decides how long messages take, and so the machine's timeouts.
                 if self.engine.is_none() {
                     self.start_machine(server.delay.max(self.options.delay))?;
@@ -277,18 +287,25 @@ impl Client {
                 if self.attached == Some(server) {
                     (self.remarks)(&format!("lost the connection to {}: {why}", server.in_words()));
                 }
-                (self.watcher)(ServerNotice::Absent(server));
-                self.statuses.remove(&server);
-                self.expected.remove(&server);
+                self.note_absent(server);
             }
             PeerEvent::Unreachable(server) => {
-                if !self.statuses.contains_key(&server) {
-                    (self.watcher)(ServerNotice::Absent(server));
-                }
-                self.expected.remove(&server);
+                self.rejections.note_unreachable(server);
+                self.note_absent(server);
+            }
+            PeerEvent::Refused(server, refusal) => {
+                self.rejections.note_refused(server, refusal);
+                self.note_absent(server);
             }
         }
         Ok(())
+    }
+
+    /// Notes that a server cannot be used for now.
+    fn note_absent(&mut self, server: NodeName) {
+        (self.watcher)(ServerNotice::Absent(server));
+        self.statuses.remove(&server);
+        self.expected.remove(&server);
     }
 
     fn start_machine(&mut self, delay: Span) -> Result<(), FatalError> {
@@ -459,83 +476,4 @@ impl Client {
         let first = self.invocations.values().next()?;
         Some(first.since.max(self.last_remark) + bounds::remark_after(self.peers.delay))
     }
-
-    /// Describes the oldest operation, and why it has no answer yet.
-    fn what_is_waited_for(&self) -> String {
-        let first = self.invocations.values().next().map(|first| short(&first.operation)).unwrap_or_default();
-        let others = match self.invocations.len() {
-            0 | 1 => String::new(),
-            count => format!(" ({} more queued)", count - 1),
-        };
-        format!("`{first}` is waiting{others}: {}", self.obstacle())
-    }
-
-    /// Returns why there is no answer yet, as far as this client can know.
-    fn obstacle(&self) -> String {
-        let cluster = &self.options.cluster;
-        let all = cluster.addresses.len();
-        let Some((server, status)) = self.attached.and_then(|server| Some((server, self.statuses.get(&server)?)))
-        else {
-            if let Some(refusal) = self.peers.refusal() {
-                return refusal.to_owned();
-            }
-            return format!("no server is reachable at {}", listed(cluster.addresses.values()));
-        };
-        let name = server.in_words();
-        let leader = self.statuses.iter().find(|(_, status)| status.role == Some(ServerRole::Leader));
-        let majority = cluster.majority() as u32;
-        let learns = |(server, status): (&NodeName, &ServerStatus)| {
-            (status.role == Some(ServerRole::Learner)).then_some(*server)
-        };
-        let learners: Vec<_> = self.statuses.iter().filter_map(learns).collect();
-        // No server is connected with more servers than this, itself included.
-        let connected = self.statuses.values().map(|status| status.connected).max().unwrap_or(0);
-        match (self.options.protocol.consistency, leader) {
-            _ if !status.is_founded => {
-                let is_missing = |server: &NodeName| !self.statuses.contains_key(server);
-                let missing: Vec<_> = cluster.servers().filter(is_missing).collect();
-                if missing.is_empty() {
-                    "the cluster is not bootstrapped yet".to_owned()
-                } else {
-                    format!("the cluster is not bootstrapped yet; waiting for {}", servers_in_words(&missing))
-                }
-            }
-            (Consistency::Eventual, _) => format!("{name} has not responded"),
-            // Learners have no vote: too few servers are left even if all are connected.
-            (Consistency::Consensus, _) if all - learners.len() < cluster.majority() => {
-                format!("no quorum: {}", without_disks(&learners))
-            }
-            // Enough servers are connected, but not enough of them have a vote.
-            (Consistency::Consensus, _)
-                if connected >= majority && connected.saturating_sub(learners.len() as u32) < majority =>
-            {
-                let lost = without_disks(&learners);
-                format!(
-                    "no quorum: no more than {connected} of the {all} servers are connected to each other, and {lost}"
-                )
-            }
-            (Consistency::Consensus, Some((leader, status))) if status.connected >= majority => {
-                format!("{} is the leader, but has not committed the operation yet", leader.in_words())
-            }
-            (Consistency::Consensus, _) if connected < majority => {
-                format!("no quorum: no more than {connected} of the {all} servers are connected to each other")
-            }
-            (Consistency::Consensus, _) => "no leader has been elected yet".to_owned(),
-        }
-    }
-}
-
-/// Describes learners as the reason why there is no majority.
-fn without_disks(learners: &[NodeName]) -> String {
-    match learners {
-        [learner] => format!("{} lost its disk and is a non-voting learner", learner.in_words()),
-        several => format!("{} lost their disks and are non-voting learners", servers_in_words(several)),
-    }
-}
-
-/// Returns the beginning of an operation, as it is shown in a remark.
-fn short(operation: &Operation) -> String {
-    /// The longest text that is shown, in characters.
-    const SHOWN: usize = 80;
-    splitbrain_core::base::beginning(&printed::typed(operation), SHOWN)
 }
