@@ -214,6 +214,12 @@ impl ServerFolder {
         [NAME, MEMBERS_NAME].iter().any(|name| path.join(name).exists())
     }
 
+    /// Returns the members that a directory records, without locking it. It is only a hint for messages.
+    #[must_use]
+    pub fn members_at(path: &Path) -> Option<Vec<NodeName>> {
+        serde_json::from_slice(&fs::read(path.join(MEMBERS_NAME)).ok()?).ok()
+    }
+
     /// Compares the members that the options name with those that the directory records, if it records any.
     fn check_members(&mut self, options: &StandaloneOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
         let saved = self.read_members()?;

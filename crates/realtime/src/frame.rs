@@ -43,7 +43,7 @@ pub enum Frame<'a> {
     /// Asks a server to try to lead.
     Nominate,
     /// Tells the other end that the link between both was cut or mended at the console of the sender. If the link is
-    /// cut, this also follows the introduction.
+    /// cut, this also follows the introduction. Only servers send it.
     Link(PeerLink),
     /// Carries a digest of the sender's store to another server. Of two servers with different digests, the one with
     /// the lesser number begins an exchange. Under every protocol this is also a keepalive.
@@ -52,7 +52,7 @@ pub enum Frame<'a> {
     Exchange(u64),
 }
 
-/// The state of a link between two servers.
+/// The state of a link between a server and another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerLink {
     /// Messages of the protocol are lost.

@@ -55,6 +55,17 @@ fn looks_enlarged(founders: &[NodeName], own: NodeName, servers: &[NodeName]) ->
     (3..servers.len()).contains(&founders.len()) && servers.starts_with(founders) && founders.contains(&own)
 }
 
+impl MemberMismatch {
+    /// Returns the members of the directory's cluster, if all are known.
+    #[must_use]
+    pub fn recorded_members(&self) -> Option<&[NodeName]> {
+        match &self.recorded {
+            RecordedMembers::All(members) => Some(members),
+            RecordedMembers::Founders(_) => None,
+        }
+    }
+}
+
 impl Display for MemberMismatch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (RecordedMembers::All(members) | RecordedMembers::Founders(members)) = &self.recorded;

@@ -186,7 +186,7 @@ pub(super) struct JoinedNodes {
     /// The numbers of the servers that listen at each port, as far as they are known.
     ports: BTreeMap<u32, BTreeSet<u32>>,
     /// Whether the nodes are there from the start, instead of joining by lines of a script.
-    is_standalone: bool,
+    pub(super) is_standalone: bool,
 }
 
 /// A node as a word names it: by its number, or by its name.

@@ -5,3 +5,4 @@ pub mod arguments;
 pub mod console;
 pub mod load;
 mod load_timeline;
+pub mod resizing;

@@ -16,14 +16,18 @@ use splitbrain_realtime::folder::{ServerFolder, ServerFolderError};
 use splitbrain_realtime::founding::Quorum;
 use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_realtime::server::ServerOptions;
-use splitbrain_standalone::arguments::ServerArguments;
-use splitbrain_standalone::console;
+use splitbrain_standalone::arguments::{ServerArguments, default_data};
+use splitbrain_standalone::{console, resizing};
 
 fn main() -> ExitCode {
     let arguments =
         parse_arguments::<ServerArguments>(env!("SPLITBRAIN_VERSION")).unwrap_or_else(|error| exit_with(&error));
     match arguments.id {
-        Some(id) => console::exit(serve(id, arguments)),
+        Some(id) => {
+            let result = serve(id, &arguments);
+            let advice = result.as_ref().err().and_then(|error| resizing::advice(id, &arguments, error));
+            console::exit_with_advice(result, advice.as_deref())
+        }
         None if std::io::stdin().is_terminal() => ServerArguments::command()
             .error(ErrorKind::MissingRequiredArgument, "missing server ID; try `server 1`")
             .exit(),
@@ -31,21 +35,22 @@ fn main() -> ExitCode {
     }
 }
 
-fn serve(id: u32, arguments: ServerArguments) -> Result<Verdict, FatalError> {
+fn serve(id: u32, arguments: &ServerArguments) -> Result<Verdict, FatalError> {
     let ServerArguments { id: _, cluster, listen, data, checkpoint_every, reads, prevote, found, debug, record } =
         arguments;
     let node = NodeName::server(id);
-    let options = StandaloneOptions { shown_messages: debug.shown, recording: record, ..cluster.options(node)? };
+    let options =
+        StandaloneOptions { shown_messages: debug.shown, recording: record.clone(), ..cluster.options(node)? };
     let address = options.cluster.address_of(node)?;
     let known = "the argument parser offers only names that are known";
     let server = ServerOptions {
-        listen: listen.map_or_else(|| Ok(address.clone()), |text| address.to_listen(&text))?,
-        folder: data.unwrap_or_else(|| PathBuf::from(format!("data/server-{id}"))),
-        quorum: if found { Quorum::Majority } else { Quorum::All },
-        checkpoint_bytes: u64::from(checkpoint_every) * 1024,
+        listen: listen.as_ref().map_or_else(|| Ok(address.clone()), |text| address.to_listen(text))?,
+        folder: data.clone().unwrap_or_else(|| default_data(id)),
+        quorum: if *found { Quorum::Majority } else { Quorum::All },
+        checkpoint_bytes: u64::from(*checkpoint_every) * 1024,
         protocol_options: ProtocolOptions {
-            reads: ReadMode::named(&reads).expect(known),
-            prevote: PreVoteMode::named(&prevote).expect(known),
+            reads: ReadMode::named(reads).expect(known),
+            prevote: PreVoteMode::named(prevote).expect(known),
             ..ProtocolOptions::default()
         },
     };

@@ -74,6 +74,80 @@ fn of_five_servers_the_three_that_are_connected_go_on() {
     });
 }
 
+#[test]
+fn reconnect_says_which_nodes_are_connected() {
+    let mut cluster = Cluster::planned(Plan { servers: 4, ..Plan::of("gossip") });
+    cluster.start(1);
+    cluster.ask(1, "c");
+    cluster.server(1).wait_for_remark("not connected: s2, s3, s4");
+    cluster.server(1).wait_for_remark("connected: none");
+    let mut client = cluster.client(7);
+    assert_eq!(client.ask("put 'a' 1"), "success");
+    for server in [2, 3] {
+        cluster.start(server);
+        cluster.server(1).wait_for_remark(&format!("connected to server {server}"));
+    }
+    cluster.ask(1, "failLink 2,3,c7");
+    cluster.ask(1, "c 3");
+    cluster.server(1).wait_for_remark("stays cut");
+    let expected = ["connected: s2, c7", "not connected: s4", "the link s1 s3 stays cut"].map(String::from);
+    assert!(cluster.server(1).remarks().ends_with(&expected));
+}
+
+#[test]
+fn a_client_that_the_leader_cuts_off_is_served_by_the_others() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::running(&Plan::of(protocol));
+        let mut client = cluster.client(1);
+        assert_eq!(client.ask("put 'a' 1"), "success");
+        let leader = cluster.leader();
+        cluster.ask(leader, "failLink c1");
+        client.console.wait_for_remark(&format!("s{leader} has cut the link s{leader} c1"));
+        assert_eq!(cluster.ask(leader, "print brokenLinks"), [format!("s{leader} c1")]);
+        assert_eq!([client.ask("cas 'a' 1 2"), client.ask("get 'a'")], ["success", "2"]);
+        client.console.type_line(&format!("nominate {leader}"));
+        client.console.wait_for_remark("the link to it is cut");
+        check(&client.history(), &cluster.equal_chains());
+    });
+}
+
+#[test]
+fn a_client_under_gossip_moves_to_another_server() {
+    let mut cluster = Cluster::running(&Plan { servers: 2, ..Plan::of("gossip") });
+    // With the servers apart, a write stays where it was made. The cut also applies to a client that starts later.
+    cluster.ask(1, "failLink 2,c1");
+    assert_eq!(cluster.answers(1, "reconnect 1\nput a 1\n"), ["success"]);
+    assert_eq!((cluster.store(1), cluster.store(2)), (Vec::new(), vec!["a:1".to_owned()]));
+}
+
+#[test]
+fn a_client_without_links_says_why_it_waits_until_one_is_restored() {
+    std::thread::scope(|scope| {
+        for (protocol, restore) in [("raft", Some("fixLink(1, c1)")), ("gossip", Some("c")), ("multi-paxos", None)] {
+            scope.spawn(move || {
+                let mut cluster = Cluster::running(&Plan { servers: 1, ..Plan::of(protocol) });
+                let mut client = cluster.client(1);
+                assert_eq!(client.ask("put 'a' 1"), "success");
+                cluster.ask(1, "failLink(1, c1)");
+                client.begin("put 'a' 2");
+                client
+                    .console
+                    .wait_for_remark("`put 'a' 2` is waiting: the link to server 1 is cut (type `fixLink c1`");
+                assert_eq!(cluster.answers(2, "get 'a'\n"), ["1"]);
+                if let Some(line) = restore {
+                    cluster.ask(1, line);
+                    client.console.wait_for_remark("s1 has restored the link s1 c1");
+                } else {
+                    // A server forgets its cuts when it exits.
+                    cluster.kill(1);
+                    cluster.start(1);
+                }
+                assert_eq!([client.answer(), client.ask("get 'a'")], ["success", "2"]);
+            });
+        }
+    });
+}
+
 fn others(server: u32) -> [u32; 2] {
     match server {
         1 => [2, 3],

@@ -11,6 +11,7 @@ mod consoles;
 mod crashes;
 mod delay;
 mod disks;
+mod five_terminals;
 mod founding;
 mod gossip;
 pub mod harness;

@@ -2,7 +2,7 @@
 //!
 //! The client tells the machine which server to ask first. This is the server that the user has chosen, as long as it
 //! is connected; else the leader; else any connected server. When that changes, the machine repeats all requests
-//! without an answer.
+//! without an answer. A server that has cut its link to the client counts as not connected.
 //!
 //! An operation waits until it is answered. Meanwhile the client prints at intervals what the operation waits for.
 //! If the servers reject the client, it ends with an error.
@@ -24,7 +24,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::bounds;
 use crate::client::rejection::Rejections;
 use crate::engine::{Engine, FatalError};
-use crate::frame::{self, Frame, ServerStatus};
+use crate::frame::{self, Frame, PeerLink, ServerStatus};
 use crate::nomination::Nominee;
 use crate::options::{RemarkPrinter, StandaloneOptions};
 use crate::peers::{PeerEvent, Peers};
@@ -159,7 +159,7 @@ struct Client {
     chosen: Option<NodeName>,
     /// The server that the machine asks first.
     attached: Option<NodeName>,
-    /// The states of the connected servers.
+    /// The states of the connected servers, except those that have cut the link.
     statuses: BTreeMap<NodeName, ServerStatus>,
     /// The unanswered operations, by their numbers.
     invocations: BTreeMap<u64, Invocation>,
@@ -287,6 +287,8 @@ impl Client {
                 if self.attached == Some(server) {
                     (self.remarks)(&format!("lost the connection to {}: {why}", server.in_words()));
                 }
+                // If the link is still cut, the server says so on the next connection.
+                self.peers.set_link(server, PeerLink::Open);
                 self.note_absent(server);
             }
             PeerEvent::Unreachable(server) => {
@@ -336,20 +338,12 @@ impl Client {
             Ok(Frame::Response(answer)) => {
                 let Some(engine) = &mut self.engine else { return Ok(()) };
                 let payload = Payload::response(Response::from(answer));
-                let _is_never_cut = self.peers.receive(self.clock.now(), server, &payload);
-                engine.take(AnyInput::Message { from: server, payload: &payload })?;
-            }
-            Ok(Frame::Status(status)) => {
-                (self.watcher)(ServerNotice::Connected(server));
-                if status.role == Some(ServerRole::Leader) {
-                    (self.watcher)(ServerNotice::Leads(server, status.term));
+                if self.peers.receive(self.clock.now(), server, &payload) {
+                    engine.take(AnyInput::Message { from: server, payload: &payload })?;
                 }
-                // Servers repeat an unchanged status only as a keepalive.
-                if self.statuses.insert(server, status) == Some(status) {
-                    self.peers.expect_signs(server);
-                }
-                self.expected.remove(&server);
             }
+            Ok(Frame::Status(status)) => self.take_status(server, status),
+            Ok(Frame::Link(link)) => self.take_link(server, link),
             Ok(Frame::Refused(why)) => return Err(FatalError::SentAway { server, why }),
             Ok(frame) => {
                 self.peers.disconnect(server, &format!("a server must not send {} to a client", frame.in_words()));
@@ -357,6 +351,33 @@ impl Client {
             Err(why) => self.peers.disconnect(server, &why),
         }
         Ok(())
+    }
+
+    fn take_status(&mut self, server: NodeName, status: ServerStatus) {
+        // Over a cut link, a status is only a keepalive.
+        if self.peers.is_cut(server) {
+            return self.peers.expect_signs(server);
+        }
+        (self.watcher)(ServerNotice::Connected(server));
+        if status.role == Some(ServerRole::Leader) {
+            (self.watcher)(ServerNotice::Leads(server, status.term));
+        }
+        // Servers repeat an unchanged status only as a keepalive.
+        if self.statuses.insert(server, status) == Some(status) {
+            self.peers.expect_signs(server);
+        }
+        self.expected.remove(&server);
+    }
+
+    /// Handles a link that was cut or restored at the console of a server.
+    fn take_link(&mut self, server: NodeName, link: PeerLink) {
+        if self.peers.set_link(server, link) {
+            let what = if link == PeerLink::Cut { "cut" } else { "restored" };
+            (self.remarks)(&format!("{server} has {what} the link {server} {}", self.options.node));
+        }
+        if link == PeerLink::Cut {
+            self.note_absent(server);
+        }
     }
 
     fn execute(&mut self, command: ClientCommand) {
@@ -369,9 +390,10 @@ impl Client {
                 self.invocations.insert(self.last_invoked, invocation);
             }
             ClientCommand::Attach(server, _) | ClientCommand::Nominate(server, _)
-                if self.expected.contains(&server) =>
+                if self.expected.contains(&server) || self.rejections.is_undecided() =>
             {
-                // It is not known yet whether this server is connected. The command is tried again in the next turn.
+                // It is not known yet whether this server is connected, or the client is rejected. The command is tried
+                // again in the next turn.
                 self.commands.push(command);
             }
             ClientCommand::Attach(server, answer) => {
@@ -379,9 +401,10 @@ impl Client {
                 let _ = answer.send(self.statuses.contains_key(&server));
             }
             ClientCommand::Nominate(server, answer) => {
-                let is_connected = self.statuses.contains_key(&server);
+                let is_cut = self.peers.is_cut(server);
+                let is_connected = is_cut || self.statuses.contains_key(&server);
                 let ServerStatus { is_founded, role, .. } = self.statuses.get(&server).copied().unwrap_or_default();
-                let nominee = Nominee { server, is_connected, is_cut: false, is_founded, role };
+                let nominee = Nominee { server, is_connected, is_cut, is_founded, role };
                 let objection = nominee.objection(self.options.protocol);
                 if objection.is_none() {
                     self.peers.tell(server, &Frame::Nominate);

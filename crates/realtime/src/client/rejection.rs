@@ -53,6 +53,11 @@ impl Rejections {
         self.refused.values().next().map(String::as_str)
     }
 
+    /// Returns whether the client was refused and never admitted. The next attempts then either admit it or end it.
+    pub fn is_undecided(&self) -> bool {
+        !self.was_admitted && !self.refused.is_empty()
+    }
+
     /// Returns a refusal if the client has to give up.
     pub fn fatal(&self) -> Option<&str> {
         let have_all_failed = self.refused.len() + self.unreachable.len() == self.servers;

@@ -22,15 +22,25 @@ impl Client {
 
     /// Returns why there is no answer yet, as far as this client can know.
     pub(super) fn obstacle(&self) -> String {
+        let cut: Vec<_> = self.peers.cut_nodes().collect();
+        let cut = (!cut.is_empty()).then(|| {
+            let client = self.options.node;
+            format!("the link to {} is cut (type `fixLink {client}` there to restore it)", servers_in_words(&cut))
+        });
+        let reasons = [self.cluster_obstacle(), cut, self.rejections.any().map(str::to_owned)];
+        let reasons: Vec<_> = reasons.into_iter().flatten().collect();
+        if reasons.is_empty() {
+            return format!("no server is reachable at {}", listed(self.options.cluster.addresses.values()));
+        }
+        reasons.join("; ")
+    }
+
+    /// Returns why the servers that this client can use do not answer, or `None` if it can use none.
+    fn cluster_obstacle(&self) -> Option<String> {
         let cluster = &self.options.cluster;
         let all = cluster.addresses.len();
-        let Some((server, status)) = self.attached.and_then(|server| Some((server, self.statuses.get(&server)?)))
-        else {
-            if let Some(refusal) = self.rejections.any() {
-                return refusal.to_owned();
-            }
-            return format!("no server is reachable at {}", listed(cluster.addresses.values()));
-        };
+        let server = self.attached?;
+        let status = self.statuses.get(&server)?;
         let name = server.in_words();
         let leader = self.statuses.iter().find(|(_, status)| status.role == Some(ServerRole::Leader));
         let majority = cluster.majority() as u32;
@@ -40,7 +50,7 @@ impl Client {
         let learners: Vec<_> = self.statuses.iter().filter_map(learns).collect();
         // No server is connected with more servers than this, itself included.
         let connected = self.statuses.values().map(|status| status.connected).max().unwrap_or(0);
-        match (self.options.protocol.consistency, leader) {
+        Some(match (self.options.protocol.consistency, leader) {
             _ if !status.is_founded => {
                 let is_missing = |server: &NodeName| !self.statuses.contains_key(server);
                 let missing: Vec<_> = cluster.servers().filter(is_missing).collect();
@@ -70,8 +80,11 @@ impl Client {
             (Consistency::Consensus, _) if connected < majority => {
                 format!("no quorum: no more than {connected} of the {all} servers are connected to each other")
             }
+            (Consistency::Consensus, _) if self.peers.cut_nodes().next().is_some() => {
+                "no server that this client can use is the leader".to_owned()
+            }
             (Consistency::Consensus, _) => "no leader has been elected yet".to_owned(),
-        }
+        })
     }
 }
 

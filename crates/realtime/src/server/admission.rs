@@ -42,6 +42,10 @@ impl RunningServer {
             self.peers.tell(other.node, &Frame::Refused(replaced(other.node)));
         }
         self.peers.admit(id, other.node);
+        // This precedes the status, with which a client would begin to use this server.
+        if self.peers.is_cut(other.node) {
+            self.peers.tell(other.node, &Frame::Link(PeerLink::Cut));
+        }
         if other.node.is_server() {
             self.greet_server(other);
         } else {
@@ -77,9 +81,6 @@ impl RunningServer {
             self.peers.tell(other.node, &Frame::Founding(founding));
         }
         (self.remarks)(&format!("connected to {}", other.node.in_words()));
-        if self.peers.is_cut(other.node) {
-            self.peers.tell(other.node, &Frame::Link(PeerLink::Cut));
-        }
         self.remark_missing_founders();
     }
 

@@ -32,6 +32,17 @@ impl ServerHandle {
     }
 }
 
+/// The other nodes, as a server sees them. Each list is in ascending order, and no node is in two of them.
+#[derive(Debug)]
+pub struct PeerStates {
+    /// The servers and clients that are connected over links that are not cut.
+    pub connected: Vec<NodeName>,
+    /// The servers without a connection, which are dialed or awaited.
+    pub not_connected: Vec<NodeName>,
+    /// The nodes to which the link is cut.
+    pub cut: Vec<NodeName>,
+}
+
 impl RunningServer {
     /// Ends the server after this turn. The process then ends with this verdict.
     pub fn leave(&mut self, verdict: Verdict) {
@@ -100,24 +111,31 @@ impl RunningServer {
         }
     }
 
-    /// Returns the servers to which the link is cut.
+    /// Returns the nodes to which the link is cut.
     #[must_use]
     pub fn cut_links(&self) -> Vec<NodeName> {
         self.peers.cut_nodes().collect()
     }
 
-    /// Cuts or restores the link to a server, in both directions. Returns whether that is a change.
+    /// Cuts or restores the link to a server or client, in both directions. Returns whether that is a change.
     pub fn set_link(&mut self, other: NodeName, link: PeerLink) -> bool {
         self.peers.tell(other, &Frame::Link(link));
+        if !other.is_server() {
+            // A client forgets the status of a server that cuts the link, and needs it to use that server again.
+            self.peers.tell(other, &Frame::Status(self.status()));
+        }
         self.peers.set_link(other, link)
     }
 
-    /// Mends the links to all servers except `but`. Returns the servers to which the link is still cut.
-    pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> Vec<NodeName> {
+    /// Mends the links to all nodes except `but`. Returns which nodes are connected then.
+    pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> PeerStates {
         for other in self.cut_links().into_iter().filter(|other| !but.contains(other)) {
             self.set_link(other, PeerLink::Open);
         }
-        self.cut_links()
+        let mut others: BTreeSet<_> = self.options.cluster.servers().chain(self.peers.clients()).collect();
+        others.retain(|other| *other != self.options.node && !self.peers.is_cut(*other));
+        let (connected, not_connected) = others.into_iter().partition(|other| self.peers.is_connected(*other));
+        PeerStates { connected, not_connected, cut: self.cut_links() }
     }
 
     /// Asks a server to lead, which may be this one. Returns the reason if it cannot be asked.

@@ -37,7 +37,7 @@ use crate::server::gossip::Exchanges;
 use crate::system::{self, RealClock, Signals};
 
 pub use crate::frame::PeerLink;
-pub use commands::ServerHandle;
+pub use commands::{PeerStates, ServerHandle};
 
 /// The options that only a server has.
 #[derive(Clone, Debug)]
@@ -279,6 +279,8 @@ impl RunningServer {
                 }
             }
             (Ok(Frame::Request(request)), false) => self.take_message(from, &Payload::request(request.into())),
+            // The sender did not know yet that the link is cut.
+            (Ok(Frame::Nominate), _) if self.peers.is_cut(from) => {}
             // However many nominations arrive, the machine gets one in each turn, because each may raise the term.
             (Ok(Frame::Nominate), _) => self.is_nominated = true,
             (Ok(Frame::Founding(founding)), true) => self.handle_founding(from, founding)?,

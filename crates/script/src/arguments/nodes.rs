@@ -123,6 +123,9 @@ impl<'r> ArgumentReader<'r> {
     /// Parses a node that joined on an earlier line, of the kind `wanted` or of any kind.
     pub(super) fn known_node(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<NodeReference> {
         let id = self.id(word)?;
+        if let Some(client) = self.standalone_client(id) {
+            return Some(self.known.nodes.reference(client));
+        }
         let Some(joined) = self.known.nodes.find(id, wanted).or_else(|| self.at_port(id)) else {
             self.report_unknown_id(id, wanted, word);
             return None;
@@ -142,6 +145,13 @@ impl<'r> ArgumentReader<'r> {
         // A node that joined as both kinds may be used as either.
         let kind = if joined.doubtful { wanted.or(id.kind).unwrap_or(joined.name.kind) } else { joined.name.kind };
         Some(self.known.reference_as(NodeName { kind, ..joined.name }, word.text))
+    }
+
+    /// Returns the client at one end of a link of a standalone server. Any client may connect to it, without joining.
+    fn standalone_client(&self, id: NodeId) -> Option<NodeName> {
+        let is_link = self.console.is_some_and(|console| console.shape == ConsoleShape::Link);
+        let is_client = id.kind == Some(NodeKind::Client);
+        (is_link && is_client && self.known.nodes.is_standalone).then(|| NodeName::client(id.number))
     }
 
     /// Returns the server that listens at a port, if this console accepts ports.

@@ -15,8 +15,8 @@ const MAX_CHECKPOINT_KIB: u64 = 1024 * 1024;
 /// Run one server of a replicated key-value store, with an interactive console.
 ///
 /// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Each program opens
-/// an interactive prompt, where `help` lists the available commands. See `master help manual by-hand` for a
-/// tutorial.
+/// an interactive prompt, where `help` lists the available commands. For five servers, add `--servers 5` to every
+/// server and client. See `master help manual by-hand` for a tutorial.
 ///
 /// If the ID argument is omitted, the server opens no interactive prompt. Instead, the server exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
@@ -59,6 +59,12 @@ pub struct ServerArguments {
     /// Record all inputs and outputs of this server in FILE, so that `master replay FILE` can replay them
     #[arg(long, value_name = "FILE", requires = "id")]
     pub record: Option<PathBuf>,
+}
+
+/// Returns the data directory of a server without `--data`.
+#[must_use]
+pub fn default_data(id: u32) -> PathBuf {
+    PathBuf::from(format!("data/server-{id}"))
 }
 
 const EXAMPLES: &str = "\

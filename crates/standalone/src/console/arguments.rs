@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::identity::parse_number;
-use splitbrain_core::base::{NodeKind, NodeName, Span, limits, whole_number};
+use splitbrain_core::base::{NodeKind, NodeName, ShellCommand, Span, limits, whole_number};
 use splitbrain_protocols::Protocol;
 use splitbrain_realtime::cluster::ClusterAddresses;
 use splitbrain_realtime::engine::FatalError;
@@ -16,6 +16,8 @@ use splitbrain_realtime::secret::{Secret, SecretError};
 
 /// The protocol of servers if the command line names none.
 const PROTOCOL: &str = "multi-paxos";
+/// The base port if the command line names none.
+const BASE_PORT: u16 = 8000;
 /// The numbers that users may give to clients.
 const CLIENTS: RangeInclusive<u32> = 1..=999;
 
@@ -74,7 +76,7 @@ pub struct ClusterArguments {
     #[arg(
         long,
         value_name = "BASE",
-        default_value_t = 8000,
+        default_value_t = BASE_PORT,
         allow_negative_numbers = true,
         conflicts_with = "cluster",
         value_parser = whole_number::<u16>(0..=u16::MAX.into())
@@ -102,15 +104,12 @@ impl ClusterArguments {
     ///
     /// # Errors
     /// The cluster is not possible, or the cluster file or the secret file is wrong.
-    ///
-    /// # Panics
-    /// Never: the default protocol exists.
     pub fn options(&self, node: NodeName) -> Result<StandaloneOptions, FatalError> {
         let cluster = match &self.cluster {
             Some(file) => ClusterAddresses::in_file(file),
             None => ClusterAddresses::on_this_machine(self.servers, self.port),
         };
-        let protocol = self.protocol().unwrap_or_else(|| Protocol::named(PROTOCOL).expect("it is one of ours"));
+        let protocol = self.standalone_protocol();
         let delay = self.delay;
         Ok(StandaloneOptions {
             node,
@@ -123,6 +122,35 @@ impl ClusterArguments {
             recording: None,
             timeout: None,
         })
+    }
+
+    /// Returns the number of servers, unless a file lists them.
+    pub(crate) fn local_size(&self) -> Option<u32> {
+        self.cluster.is_none().then_some(self.servers)
+    }
+
+    /// Returns whether a local cluster of this size is possible at the base port.
+    pub(crate) fn has_ports_for(&self, size: u32) -> bool {
+        ClusterAddresses::on_this_machine(size, self.port).is_ok()
+    }
+
+    /// Appends these options to a command, for a local cluster of `size` servers.
+    pub(crate) fn append_to(&self, command: ShellCommand, size: u32) -> ShellCommand {
+        let Self { servers: _, port, cluster: _, secret_file, protocol, delay } = self;
+        let command = command
+            .option("--servers", size.to_string())
+            .optional("--port", (*port != BASE_PORT).then_some(port))
+            .optional("--protocol", protocol.as_ref())
+            .optional("--delay", (*delay != Span(0)).then_some(delay));
+        match secret_file {
+            Some(file) => command.option("--secret-file", file),
+            None => command,
+        }
+    }
+
+    /// Returns the protocol of a node that has an id.
+    pub(crate) fn standalone_protocol(&self) -> &'static Protocol {
+        self.protocol().unwrap_or_else(|| Protocol::named(PROTOCOL).expect("it is one of ours"))
     }
 
     /// Returns the protocol of the servers, if the command line names one.

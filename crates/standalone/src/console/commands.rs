@@ -23,8 +23,8 @@ const HELP: &str = "help";
 ///
 /// Invariants:
 /// 1. `Operation` and `Attach` are typed at clients only; `Fail`, `Show`, `Cut`, `Mend` and `Connect` at servers only.
-/// 2. All nodes in a command are servers of the cluster. `Cut` and `Mend` name at least one server, and never the
-///    server of the console.
+/// 2. All servers in a command belong to the cluster. Only `Cut` and `Mend` can name clients. They name at least one
+///    node, and never the server of the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsoleCommand {
     /// Executes an operation, and prints its answer.
@@ -39,11 +39,11 @@ pub enum ConsoleCommand {
     Leave,
     /// Prints a part of the server's state.
     Show(ShownState),
-    /// Cuts the links to these servers, in both directions.
+    /// Cuts the links to these nodes, in both directions.
     Cut(BTreeSet<NodeName>),
-    /// Mends the links to these servers, in both directions.
+    /// Mends the links to these nodes, in both directions.
     Mend(BTreeSet<NodeName>),
-    /// Mends the links to all other servers except some.
+    /// Mends the links to all other nodes except some servers, and prints which are connected.
     Connect {
         /// The servers whose links stay as they are.
         but: BTreeSet<NodeName>,
@@ -153,7 +153,7 @@ impl ConsoleReader {
         })
     }
 
-    /// Returns the servers at the other ends of the selected links.
+    /// Returns the nodes at the other ends of the selected links.
     fn others(&self, statement: &Statement, links: &LinkSelector) -> Result<BTreeSet<NodeName>, Box<Diagnostic>> {
         if links.ways == LinkWays::One {
             return Err(refuse(
@@ -171,7 +171,11 @@ impl ConsoleReader {
             if one != self.node && other != self.node {
                 let node = self.node;
                 let what = format!("can only change the links of {node}, not the link between {one} and {other}");
-                let where_it_is = format!("type it at the console of {} or {}", one.in_words(), other.in_words());
+                let servers = [one, other].into_iter().filter(|end| end.is_server()).map(NodeName::in_words);
+                let where_it_is = match servers.collect::<Vec<_>>().join(" or ") {
+                    servers if servers.is_empty() => "clients have links only to servers".to_owned(),
+                    servers => format!("type it at the console of {servers}"),
+                };
                 return Err(refuse(statement, &what, &where_it_is));
             }
             others.insert(if one == self.node { other } else { one });

@@ -28,6 +28,7 @@ use std::process::ExitCode;
 
 use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::wire::printed;
 use splitbrain_host::signals;
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::StandaloneOptions;
@@ -132,9 +133,18 @@ impl Console {
 /// Returns the exit code of `server` or `client`. Prints an error on standard error.
 #[must_use]
 pub fn exit(result: Result<Verdict, FatalError>) -> ExitCode {
+    exit_with_advice(result, None)
+}
+
+/// Like [`exit`], and prints `advice` below the error.
+#[must_use]
+pub fn exit_with_advice(result: Result<Verdict, FatalError>, advice: Option<&str>) -> ExitCode {
     let verdict = result.unwrap_or_else(|error| {
+        let text = format!("error: {error}");
+        // Parts of the text may come from files or from other nodes, so control characters are escaped.
+        let lines = text.split('\n').chain(advice.into_iter().flat_map(str::lines)).map(printed::on_one_line);
         // An error means that nobody reads standard error.
-        let _ = writeln!(standard_error(), "error: {error}");
+        let _ = writeln!(standard_error(), "{}", lines.collect::<Vec<_>>().join("\n"));
         error.verdict()
     });
     signals::exit_code(verdict)

@@ -3,23 +3,26 @@
 use std::collections::BTreeSet;
 
 use nix::sys::signal::{Signal, raise};
-use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::base::{NodeName, SystemError, Verdict, listed};
 use splitbrain_core::ledger::{BlockRecord, EntryRecord};
 use splitbrain_core::wire::control::{InspectOk, Part};
 use splitbrain_core::wire::printed::{self, CutDirection};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::StandaloneOptions;
-use splitbrain_realtime::server::{self, PeerLink, ServerHandle, ServerOptions};
+use splitbrain_realtime::server::{self, PeerLink, PeerStates, ServerHandle, ServerOptions};
 use splitbrain_sim::experiment::ShownState;
 
 use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
+
+/// The number of clients that `reconnect` names. A benchmark has up to a thousand.
+const LISTED_CLIENTS: usize = 10;
 
 /// Runs a server with its console until it is told to leave.
 ///
 /// If the input ends before its first line, as for a process in the background, the server runs without a console.
 ///
 /// # Errors
-/// The terminal cannot be used.
+/// The terminal cannot be used, or the server cannot start or continue.
 pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
     let (console, terminal) = Console::open(&options)?;
     let (node, printer) = (options.node, console.printer.clone());
@@ -29,10 +32,7 @@ pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<V
     });
     // From now on remarks are written at once. One that waits for the next prompt would be lost.
     terminal.restore();
-    Ok(result.unwrap_or_else(|error| {
-        printer.remark(&format!("error: {error}"));
-        error.verdict()
-    }))
+    result
 }
 
 /// The server, as its console sees it.
@@ -52,8 +52,14 @@ impl ConsoleNode for ServerConsole {
             ConsoleCommand::Cut(others) => self.set_links(others, PeerLink::Cut)?,
             ConsoleCommand::Mend(others) => self.set_links(others, PeerLink::Open)?,
             ConsoleCommand::Connect { but } => {
-                let cut = self.server.ask(move |server| server.connect(&but))?;
-                cut.into_iter().map(|other| format!("the link {} {other} stays cut", self.node)).collect()
+                let PeerStates { connected, not_connected, cut } =
+                    self.server.ask(move |server| server.connect(&but))?;
+                let mut lines = vec![format!("connected: {}", nodes_in_words(&connected))];
+                if !not_connected.is_empty() {
+                    lines.push(format!("not connected: {}", nodes_in_words(&not_connected)));
+                }
+                lines.extend(cut.iter().map(|other| format!("the link {} {other} stays cut", self.node)));
+                lines
             }
             ConsoleCommand::Nominate(other) => {
                 self.server.ask(move |server| server.nominate(other))?.into_iter().collect()
@@ -172,6 +178,16 @@ impl ServerConsole {
         entries: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Option<Result<Vec<T>, String>> {
         self.server.ask(move |server| server.inspect(part, 0, entries))
+    }
+}
+
+/// Lists nodes that are in ascending order, which has the servers first: `s2, s3, c1`.
+fn nodes_in_words(nodes: &[NodeName]) -> String {
+    let servers = nodes.partition_point(|node| node.is_server());
+    match nodes.split_at(nodes.len().min(servers + LISTED_CLIENTS)) {
+        ([], _) => "none".to_owned(),
+        (shown, []) => listed(shown),
+        (shown, others) => format!("{} and {} more", listed(shown), others.len()),
     }
 }
 

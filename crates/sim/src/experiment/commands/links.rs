@@ -67,7 +67,7 @@ impl Command for Cut {
                 names: &["failLink", "cut"],
                 shape: ConsoleShape::Link,
                 example: "s1: failLink(1, 3)",
-                summary: "Cut the link to server DEST in both directions. DEST is a server id or a port.",
+                summary: "Cut the link to DEST in both directions. DEST is a server id, a port, or a client like `c1`.",
             }],
             summary: "Cut links and drop all their messages, including messages in flight or held by `hold`.",
             details: "`cut A B` cuts both directions; `cut A -> B` cuts only the direction from A to B. A and B may \
@@ -106,7 +106,7 @@ impl Command for Mend {
                 names: &["fixLink", "mend"],
                 shape: ConsoleShape::Link,
                 example: "s1: fixLink(1, 3)",
-                summary: "Restore the link to another server, in both directions.",
+                summary: "Restore the link to a server or client, in both directions.",
             }],
             summary: "Restore cut links, including links cut by a partition.",
             details: "Specify the links as in the `cut` command. Messages that were dropped while a link was cut stay \
@@ -142,7 +142,7 @@ impl Command for Connect {
                 names: &["reconnect", "c", "connect"],
                 shape: ConsoleShape::Own,
                 example: "s1: reconnect 3",
-                summary: "Restore the links to all other servers, except those listed.",
+                summary: "Restore all links, except to the listed servers, and report which nodes are connected.",
             }],
             summary: "Restore a server's links to all other servers.",
             details: "To leave the links to some servers unchanged, list those servers after SERVER. The command \

@@ -107,6 +107,25 @@ fn a_link_is_named_by_its_other_end_or_by_both_and_an_end_may_be_a_port() {
 }
 
 #[test]
+fn a_client_is_named_by_its_name_whether_or_not_it_runs() {
+    let client = || BTreeSet::from([NodeName::client(7)]);
+    for line in ["failLink c7", "failLink(1, c7)", "failLink c7 s1", "failLink(8001, c7)", "cut c7"] {
+        assert_eq!(at_server(line), ConsoleCommand::Cut(client()), "{line}");
+    }
+    assert_eq!(at_server("fixLink(1, c7)"), ConsoleCommand::Mend(client()));
+    assert_eq!(at_server("failLink 2,c1"), ConsoleCommand::Cut([S(2), NodeName::client(1)].into()));
+    for (line, help) in [
+        ("failLink 2 c7", "type it at the console of server 2"),
+        ("failLink c1 c2", "clients have links only to servers"),
+        ("failLink 7", "server 7 is not in the cluster"),
+        ("nominate c1", "error: "),
+    ] {
+        let error = reader(S(1)).read(1, line).unwrap_err();
+        assert!(error.contains(help), "{line}: {error}");
+    }
+}
+
+#[test]
 fn where_ports_are_known_they_name_the_servers_that_listen_there() {
     let ports = [(S(1), 7000), (S(2), 7001), (S(3), 7003), (S(4), 7003)];
     let mut reader = ConsoleReader::new(S(1), &[1, 2, 3, 4].map(S)).with_ports(ports);
