@@ -38,6 +38,7 @@ const CHANGES: &[(&str, Change)] = &[
     ),
     ("`--secret-file`", Change::Safe("{id} {same} --secret-file secret", "{same} --secret-file secret")),
     ("`--listen`", Change::Safe("{id} {same} --listen 127.0.0.1", SAME)),
+    ("`--checkpoint-every`", Change::Safe("{id} {same} --checkpoint-every 1", SAME)),
     ("`--delay`", Change::Safe("{id} {same} --delay 1ms", SAME)),
     ("`--reads`", Change::Safe("{id} {same} --reads {reads}", SAME)),
     ("`--prevote`", Change::Safe("{id} {same} --prevote {prevote}", SAME)),

@@ -14,7 +14,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{SystemError, Time};
 use splitbrain_core::machine::{
-    AnyInput, AnyMachine, Checkpointed, DecodeError, InputError, Outputs, Payload, Program, Setup,
+    AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Program, Setup, StandaloneMachine,
 };
 use splitbrain_core::trace::{MachineStart, RecordingLines};
 use splitbrain_core::wire::StateChange;
@@ -141,7 +141,7 @@ impl AnyMachine for RecordedMachine {
         self.machine.inspect(question)
     }
 
-    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
-        self.machine.as_checkpointed()
+    fn as_standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
+        self.machine.as_standalone()
     }
 }

@@ -5,6 +5,7 @@
 //! crashes: `SPLITBRAIN_KILL_ROUNDS=50 cargo test --test suite kill_rounds`; `SPLITBRAIN_KILL_SEED` repeats one.
 
 mod bad_histories;
+mod checkpoints;
 mod client_bench;
 mod command_line;
 mod consoles;

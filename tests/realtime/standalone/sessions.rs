@@ -3,10 +3,11 @@
 use std::net::TcpListener;
 use std::thread;
 
+use splitbrain_core::store::Operation;
 use splitbrain_realtime::founding::{DiskNumber, DiskStanding};
 
-use super::harness::wire::{Introduction, say};
-use super::harness::{Cluster, Plan, check, under_both};
+use super::harness::wire::{Asked, Frame, Introduction, introduced, say};
+use super::harness::{Cluster, Plan, check, ended, under_both};
 use crate::support::waiting::wait_until;
 
 #[test]
@@ -103,4 +104,27 @@ fn a_client_may_be_started_again_and_of_two_at_once_the_later_one_stays() {
         assert_eq!(code, Some(3));
         assert_eq!(second.ask("get 'a'"), "2");
     });
+}
+
+/// Servers ignore requests of a session before the latest one, so such a client would wait forever.
+#[test]
+fn a_client_whose_clock_is_behind_that_of_its_predecessor_is_told_so() {
+    for protocol in ["multi-paxos", "raft", "gossip"] {
+        let mut cluster = Cluster::of_three(protocol);
+        let (session, depth) = (u64::MAX, cluster.depth(1));
+        let operation = Operation::Put { key: "a".into(), value: "1".into() };
+        let request = Frame::Request(Asked { sequence: 1, session, operation, after: None, clock: 0 }).bytes();
+        let introduction = Introduction { session: Some(session), ..Introduction::of_client(protocol, 1) };
+        let mut predecessor = introduced(cluster.port(1), &introduction);
+        wait_until("the put has taken effect", || {
+            say(&mut predecessor, &request);
+            cluster.store(1).len() == 2 && cluster.depth(1) > depth
+        });
+        // The restart ends the predecessor's connection, which would be a reason of its own.
+        cluster.kill(1);
+        cluster.start(1);
+        let output = ended(cluster.client_command(&["1"]), "reconnect 1\nput a 2\n");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(3) && said.contains("use another id, or correct the clock"), "{said}");
+    }
 }

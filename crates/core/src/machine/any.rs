@@ -6,7 +6,7 @@ use std::convert::Infallible;
 
 use crate::base::{NodeName, Time};
 use crate::machine::payload::{DecodeError, Message, Payload, TextBody};
-use crate::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
+use crate::machine::{Input, Machine, Outputs, Setup, StandaloneMachine, Violation};
 use crate::wire::control::{Control, Inspect, InspectOk};
 use crate::wire::envelope::expects_answer;
 use crate::wire::{Request, Response, StateChange};
@@ -93,9 +93,9 @@ pub trait AnyMachine {
         None
     }
 
-    /// Returns the machine itself, if it supports checkpoints.
+    /// Returns the machine itself, if it can run as a standalone server.
     #[doc(hidden)]
-    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+    fn as_standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         None
     }
 }
@@ -142,8 +142,8 @@ impl<M: Machine + 'static> AnyMachine for M {
         Some(self)
     }
 
-    fn as_checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
-        self.checkpointed()
+    fn as_standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
+        self.standalone()
     }
 }
 

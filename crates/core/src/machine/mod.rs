@@ -11,17 +11,17 @@
 //! Deliberately missing: how records are stored, which is the task of `Shell` in splitbrain-protocols.
 
 mod any;
-mod checkpointed;
 mod outputs;
 mod payload;
+mod standalone;
 
 #[doc(hidden)]
 pub use any::Program;
 pub use any::{AnyInput, AnyMachine, InputError};
-#[doc(hidden)]
-pub use checkpointed::{BlocksInRecord, Checkpointed};
 pub use outputs::{Output, Outputs};
 pub use payload::{DecodeError, Message, Packet, Payload, SessionResponse, TextBody};
+#[doc(hidden)]
+pub use standalone::{BlocksInRecord, StandaloneMachine};
 
 use serde::{Deserialize, Serialize};
 
@@ -138,9 +138,9 @@ pub trait Machine {
         None
     }
 
-    /// Returns the machine itself, if it supports checkpoints. Only standalone servers use them.
+    /// Returns the machine itself, if it can run as a standalone server.
     #[doc(hidden)]
-    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+    fn standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         None
     }
 }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
 use splitbrain_core::ledger::{ChainError, Hash, Nonce, RequestId};
-use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Payload, Setup, Violation};
+use splitbrain_core::machine::{Input, Machine, Outputs, Payload, Setup, StandaloneMachine, Violation};
 
 use crate::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
 use crate::gossip::record::GossipRecord;
@@ -199,7 +199,7 @@ impl Machine for GossipServer {
         self.replica.inspect(question)
     }
 
-    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+    fn standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         Some(self)
     }
 }

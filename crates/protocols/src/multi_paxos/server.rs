@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
-use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, StandaloneMachine, Violation};
 
 use crate::messages::check_term;
 use crate::multi_paxos::acceptor::Acceptor;
@@ -337,7 +337,7 @@ impl Machine for PaxosServer {
         Some(ServerView { under, queue: self.requests.iter(), log: &self.acceptor.log }.inspect(question))
     }
 
-    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+    fn standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         Some(self)
     }
 }

@@ -14,7 +14,7 @@ pub mod under_test;
 
 use splitbrain_core::base::{Draw, Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
-use splitbrain_core::machine::{Checkpointed, Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, StandaloneMachine, Violation};
 
 use crate::messages::check_term;
 use crate::raft::leader::{HEARTBEATS_IN_A_TIMEOUT, HeartbeatResult, RaftLeader};
@@ -360,7 +360,7 @@ impl Machine for RaftServer {
         Some(ServerView { under, queue: self.requests.iter(), log: &self.log.blocks }.inspect(question))
     }
 
-    fn checkpointed(&mut self) -> Option<&mut dyn Checkpointed> {
+    fn standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         Some(self)
     }
 }

@@ -5,7 +5,7 @@ mod checkpoint;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use splitbrain_core::base::limits;
+use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::ledger::{Block, Chain, ChainDigest, ChainError, Hash, Proof, RequestId};
 use splitbrain_core::machine::Outputs;
 use splitbrain_core::store::{Operation, Value};
@@ -62,8 +62,7 @@ fn response(request: RequestId, result: &OperationResult) -> Response {
 }
 
 /// Splits blocks that follow the first `skipped` blocks of a log into those up to `height` and those above it.
-#[doc(hidden)]
-pub fn split_at_height(height: u64, skipped: u64, blocks: &[Rc<Block>]) -> (&[Rc<Block>], &[Rc<Block>]) {
+pub(crate) fn split_at_height(height: u64, skipped: u64, blocks: &[Rc<Block>]) -> (&[Rc<Block>], &[Rc<Block>]) {
     let count = usize::try_from(height.saturating_sub(skipped)).unwrap_or(usize::MAX);
     blocks.split_at(count.min(blocks.len()))
 }
@@ -103,6 +102,11 @@ impl ReplicatedLog {
     /// Returns whether a request is new to the log, has a block there, or is outdated.
     pub fn place(&self, request: RequestId) -> Place {
         self.requests.place(request)
+    }
+
+    /// Returns the session of a client's last request in the log.
+    pub(crate) fn latest_session(&self, client: NodeName) -> Option<u64> {
+        self.requests.latest_session(client)
     }
 
     /// Forgets which requests are in the log. Only a planted [`ServerBug`](crate::ServerBug) does this.

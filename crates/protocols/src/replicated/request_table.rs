@@ -54,6 +54,11 @@ impl RequestTable {
         self.last.get(&request.client).map_or(Place::New, |last| last.place(request))
     }
 
+    /// Returns the session of a client's last request.
+    pub fn latest_session(&self, client: NodeName) -> Option<u64> {
+        self.last.get(&client).map(|last| last.session)
+    }
+
     /// Notes that a new request has its block at `height`, the next one of the log. Returns the place that the request
     /// had before: if it was not new, nothing has changed.
     pub fn accept(&mut self, request: RequestId, height: u64) -> Place {

@@ -72,6 +72,25 @@ impl RunningServer {
         }
     }
 
+    /// Returns whether the machine knows a later session of a connected client, and so would ignore its requests. This is
+    /// not known at the client's admission if this server is behind the others.
+    pub(super) fn is_outdated(&mut self, client: NodeName) -> bool {
+        let machine = self.engine.as_mut().and_then(|engine| engine.shell.machine.as_standalone());
+        let latest = machine.and_then(|machine| machine.latest_session(client));
+        self.sessions.get(&client).is_some_and(|session| Some(*session) < latest)
+    }
+
+    /// Tells an outdated client to exit. It cannot take a later session, because its request may already have taken effect.
+    pub(super) fn refuse_outdated(&mut self, client: NodeName) {
+        let why = format!(
+            "a process that started later has sent requests as {}, or this one's clock is behind that one's; use another \
+             id, or correct the clock",
+            client.in_words()
+        );
+        self.peers.tell(client, &Frame::Refused(why.clone()));
+        self.peers.disconnect(client, &why);
+    }
+
     /// Sends to a newly admitted server what it may have missed.
     fn greet_server(&mut self, other: &Handshake) {
         // The founding record may have changed after the introductions were sent.

@@ -54,7 +54,7 @@ impl RunningServer {
     /// They end before a block that is damaged or cannot be read, and the error follows. The server can continue.
     pub fn blocks(&mut self, skip: u64, end: u64) -> (Vec<BlockRecord>, Result<(), LogError>) {
         let Some(Engine { shell, .. }) = &mut self.engine else { return (Vec::new(), Ok(())) };
-        let chain = shell.machine.as_checkpointed().expect("all built-in servers support checkpoints").chain();
+        let chain = shell.machine.as_standalone().expect("all built-in servers can run standalone").chain();
         let records = (skip + 1..).zip(chain.read(skip, end)).map(|(height, block)| block.record(height));
         (limits::piece(records, BlockRecord::encoded_bytes).0, shell.check_archive())
     }

@@ -278,6 +278,7 @@ impl RunningServer {
                     Err(error) => self.peers.disconnect(from, &error.to_string()),
                 }
             }
+            (Ok(Frame::Request(_)), false) if self.is_outdated(from) => self.refuse_outdated(from),
             (Ok(Frame::Request(request)), false) => self.take_message(from, &Payload::request(request.into())),
             // The sender did not know yet that the link is cut.
             (Ok(Frame::Nominate), _) if self.peers.is_cut(from) => {}

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
 use splitbrain_core::ledger::{Block, Chain, Hash, RequestId};
-use splitbrain_core::machine::{BlocksInRecord, Checkpointed, Outputs, Violation};
+use splitbrain_core::machine::{BlocksInRecord, Outputs, StandaloneMachine, Violation};
 use splitbrain_core::wire::Stamp;
 
 use crate::gossip::messages::GossipWrite;
@@ -54,7 +54,7 @@ impl GossipServer {
     }
 }
 
-impl Checkpointed for GossipServer {
+impl StandaloneMachine for GossipServer {
     fn recover(&mut self, record: &[u8]) -> Result<(), String> {
         match GossipRecord::decode(record).map_err(|error| error.to_string())? {
             GossipRecord::Life { incarnation } => self.recover_incarnation(incarnation),
@@ -87,6 +87,10 @@ impl Checkpointed for GossipServer {
 
     fn evict(&mut self, height: u64) {
         self.replica.chain.evict(height);
+    }
+
+    fn latest_session(&self, client: NodeName) -> Option<u64> {
+        self.answered.get(&client).map(|(request, _)| request.session)
     }
 
     fn blocks_in_record(&self) -> BlocksInRecord {

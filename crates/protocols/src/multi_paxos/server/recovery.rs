@@ -1,9 +1,9 @@
 //! The restart of a Multi-Paxos server, from its records or from a checkpoint and the records after it.
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::Incarnation;
+use splitbrain_core::base::{Incarnation, NodeName};
 use splitbrain_core::ledger::Chain;
-use splitbrain_core::machine::{BlocksInRecord, Checkpointed, Outputs, Violation};
+use splitbrain_core::machine::{BlocksInRecord, Outputs, StandaloneMachine, Violation};
 
 use crate::multi_paxos::acceptor::AcceptorCheckpoint;
 use crate::multi_paxos::record::PaxosRecord;
@@ -45,7 +45,7 @@ impl PaxosServer {
     }
 }
 
-impl Checkpointed for PaxosServer {
+impl StandaloneMachine for PaxosServer {
     fn recover(&mut self, record: &[u8]) -> Result<(), String> {
         let recorded = &mut self.recorded;
         recorded.has_records = true;
@@ -90,6 +90,10 @@ impl Checkpointed for PaxosServer {
 
     fn evict(&mut self, height: u64) {
         self.acceptor.log.evict(height);
+    }
+
+    fn latest_session(&self, client: NodeName) -> Option<u64> {
+        self.acceptor.log.latest_session(client)
     }
 
     fn blocks_in_record(&self) -> BlocksInRecord {

@@ -15,7 +15,7 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 use splitbrain_core::ledger::chain::check_block;
 use splitbrain_core::ledger::{Block, BlockArchive, Hash};
-use splitbrain_core::machine::{BlocksInRecord, Checkpointed};
+use splitbrain_core::machine::{BlocksInRecord, StandaloneMachine};
 
 use crate::node::log::{LogContents, LogError, LogProblem};
 
@@ -77,7 +77,7 @@ impl Segment {
 
 impl LogArchive {
     /// Creates the archive of a new machine. With a short interval between checkpoints, the segments are short too.
-    pub fn attach(machine: &mut dyn Checkpointed, log: LogContents, interval_bytes: u64) -> Rc<Self> {
+    pub fn attach(machine: &mut dyn StandaloneMachine, log: LogContents, interval_bytes: u64) -> Rc<Self> {
         let archive = Rc::new(Self {
             log,
             blocks_in_record: machine.blocks_in_record(),
@@ -99,7 +99,7 @@ impl LogArchive {
     }
 
     /// Notes that all blocks of the machine are in the first `offset` bytes of the log, and evicts the old ones.
-    pub fn advance(&self, machine: &mut dyn Checkpointed, offset: u64) {
+    pub fn advance(&self, machine: &mut dyn StandaloneMachine, offset: u64) {
         let (decided, chain) = (machine.decided(), machine.chain());
         let ArchiveState { marks, end, candidate, .. } = &mut *self.state.borrow_mut();
         *end = Mark { offset, height: decided, hash: chain.hash_at(decided) };

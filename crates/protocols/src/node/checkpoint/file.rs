@@ -15,7 +15,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
-use splitbrain_core::machine::Checkpointed;
+use splitbrain_core::machine::StandaloneMachine;
 
 use crate::node::checkpoint::archive::Mark;
 use crate::node::log::FrameEnd;
@@ -134,7 +134,7 @@ impl CheckpointFile {
     }
 
     /// Encodes a checkpoint, and begins to write it. Returns its size in bytes.
-    pub fn write(&mut self, end: FrameEnd, marks: &[Mark], machine: &dyn Checkpointed) -> u64 {
+    pub fn write(&mut self, end: FrameEnd, marks: &[Mark], machine: &dyn StandaloneMachine) -> u64 {
         let mut body = postcard::to_stdvec(&(end, marks)).expect("memory takes any number of bytes");
         machine.save(&mut body);
         let (path, size) = (self.path.clone(), (HEADER_BYTES + body.len()) as u64);

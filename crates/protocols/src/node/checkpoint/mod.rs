@@ -24,7 +24,7 @@ mod tests;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use splitbrain_core::machine::{AnyMachine, Checkpointed, Violation};
+use splitbrain_core::machine::{AnyMachine, StandaloneMachine, Violation};
 
 use crate::node::checkpoint::archive::LogArchive;
 use crate::node::checkpoint::file::{Checkpoint, CheckpointFile};
@@ -81,7 +81,7 @@ impl Checkpointer {
     /// The log cannot be read, or the machine refuses a record in it.
     ///
     /// # Panics
-    /// If the machine does not support checkpoints.
+    /// If the machine cannot run as a standalone server.
     pub fn recover(
         mut options: CheckpointOptions,
         log: &mut LogRecovery,
@@ -113,7 +113,7 @@ impl Checkpointer {
     /// Evicts old blocks, and begins to write a checkpoint if one is due. All records of the machine must be synced, and
     /// the log must end at `end`.
     pub fn maintain(&mut self, machine: &mut dyn AnyMachine, end: FrameEnd) {
-        let machine = checkpointed(machine);
+        let machine = standalone(machine);
         self.archive.advance(machine, end.offset);
         if let Some(error) = self.file.take_error() {
             (self.options.on_error)(error);
@@ -138,8 +138,8 @@ fn next_due(end: FrameEnd, size: u64, interval_bytes: u64) -> u64 {
     end.offset.saturating_add(interval_bytes.max(GROWTH_FACTOR * size))
 }
 
-fn checkpointed(machine: &mut dyn AnyMachine) -> &mut dyn Checkpointed {
-    machine.as_checkpointed().expect("all built-in servers support checkpoints")
+fn standalone(machine: &mut dyn AnyMachine) -> &mut dyn StandaloneMachine {
+    machine.as_standalone().expect("all built-in servers can run standalone")
 }
 
 /// One attempt to recover a machine.
@@ -151,7 +151,7 @@ struct Recovery {
 
 impl Recovery {
     fn new(mut machine: Box<dyn AnyMachine>, log: &LogRecovery, options: &CheckpointOptions) -> Self {
-        let archive = LogArchive::attach(checkpointed(&mut *machine), log.contents.clone(), options.interval_bytes);
+        let archive = LogArchive::attach(standalone(&mut *machine), log.contents.clone(), options.interval_bytes);
         Self { machine, archive, due_at: options.interval_bytes }
     }
 
@@ -164,7 +164,7 @@ impl Recovery {
         if !log.skip_to(checkpoint.end)? {
             return Ok(Err(CheckpointProblem::OtherLog));
         }
-        if let Err(why) = checkpointed(&mut *self.machine).restore(checkpoint.state()) {
+        if let Err(why) = standalone(&mut *self.machine).restore(checkpoint.state()) {
             return Ok(Err(CheckpointProblem::Refused(why)));
         }
         self.due_at = next_due(checkpoint.end, checkpoint.size(), self.due_at);
@@ -179,7 +179,7 @@ impl Recovery {
 
     /// Gives the machine the remaining records.
     fn replay(&mut self, log: &mut LogRecovery, mut on_record: Option<RecordObserver>) -> Result<(), RecoveryError> {
-        let (machine, mut number) = (checkpointed(&mut *self.machine), 0);
+        let (machine, mut number) = (standalone(&mut *self.machine), 0);
         while let Some(records) = log.next_frame()? {
             for record in records {
                 number += 1;

@@ -18,7 +18,7 @@ mod synced;
 
 pub use folder::{FolderError, LockedFolder, sync_folder};
 pub use medium::{LogFile, Medium, MemoryFolder, MemoryMedium, Preamble};
-pub use reader::{Corrupt, FrameEnd, FrameReader, Recovered, recover_frames};
+pub use reader::{Corrupt, FrameEnd, LogReader, Recovered, recover_frames};
 pub use synced::SyncedLogFile;
 
 use std::cell::RefCell;
@@ -232,8 +232,8 @@ pub struct LogContents {
 impl LogContents {
     /// Returns a reader of the frames that are in the file now.
     #[must_use]
-    pub fn reader(&self) -> FrameReader {
-        FrameReader::new(Rc::clone(&self.medium))
+    pub fn reader(&self) -> LogReader {
+        LogReader::new(Rc::clone(&self.medium))
     }
 
     /// Converts an offset in the log to one in its file.
@@ -258,7 +258,7 @@ pub struct LogRecovery {
     /// The file.
     pub contents: LogContents,
     owner: LogOwner,
-    reader: FrameReader,
+    reader: LogReader,
     /// The end of the frames that were read or skipped.
     end: FrameEnd,
     has_records: bool,

@@ -50,13 +50,13 @@ pub struct Corrupt {
 }
 
 /// Reads frames at any offset. It does not see what is written to a part of the file after it has read that part.
-pub struct FrameReader {
+pub struct LogReader {
     medium: SharedMedium,
     window: Vec<u8>,
     window_offset: u64,
 }
 
-impl FrameReader {
+impl LogReader {
     pub(super) fn new(medium: SharedMedium) -> Self {
         Self { medium, window: Vec::new(), window_offset: 0 }
     }
@@ -160,10 +160,10 @@ pub fn recover_frames(log: &[u8]) -> Result<Recovered, Corrupt> {
     }
 }
 
-fn reader_of(log: &[u8]) -> FrameReader {
+fn reader_of(log: &[u8]) -> LogReader {
     let folder = MemoryFolder::default();
     folder.with(|files| files.insert(String::new(), log.to_vec()));
-    FrameReader::new(Rc::new(RefCell::new(Box::new(folder.file("")))))
+    LogReader::new(Rc::new(RefCell::new(Box::new(folder.file("")))))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::ledger::Chain;
-use splitbrain_core::machine::{BlocksInRecord, Checkpointed, Outputs, Violation};
+use splitbrain_core::machine::{BlocksInRecord, Outputs, StandaloneMachine, Violation};
 
 use crate::raft::log::RaftLogCheckpoint;
 use crate::raft::record::RaftRecord;
@@ -29,7 +29,7 @@ impl RaftServer {
     }
 }
 
-impl Checkpointed for RaftServer {
+impl StandaloneMachine for RaftServer {
     fn recover(&mut self, record: &[u8]) -> Result<(), String> {
         self.has_records = true;
         match decode_record(record)? {
@@ -64,6 +64,10 @@ impl Checkpointed for RaftServer {
 
     fn evict(&mut self, height: u64) {
         self.log.blocks.evict(height);
+    }
+
+    fn latest_session(&self, client: NodeName) -> Option<u64> {
+        self.log.blocks.latest_session(client)
     }
 
     fn blocks_in_record(&self) -> BlocksInRecord {

@@ -95,7 +95,7 @@ impl<S: ProtocolUnderTest<Server: 'static>> Schedule<'_, S> {
     }
 
     fn assert_store_follows_chain(&mut self, index: usize) {
-        let machine = self.servers[index].shell().machine.as_checkpointed().unwrap();
+        let machine = self.servers[index].shell().machine.as_standalone().unwrap();
         let (decided, mut store) = (machine.decided(), Store::default());
         for block in machine.chain().read(0, decided) {
             store.apply(&block.operation);

@@ -124,7 +124,7 @@ impl Server {
     }
 
     pub fn chain(&mut self) -> &Chain {
-        self.shell().machine.as_checkpointed().unwrap().chain()
+        self.shell().machine.as_standalone().unwrap().chain()
     }
 
     /// Returns the decided blocks, as far as they can be read.

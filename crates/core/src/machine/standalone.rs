@@ -1,9 +1,10 @@
-//! Machines whose memory and restart time follow their live data, and not their history.
+//! What a standalone server needs of its machine besides steps, so that it can run for months.
 //!
 //! Deliberately missing: files, and when to write a checkpoint. See `node::checkpoint` in splitbrain-protocols.
 
 use std::rc::Rc;
 
+use crate::base::NodeName;
 use crate::ledger::{Block, Chain, Hash};
 use crate::machine::Violation;
 
@@ -15,7 +16,7 @@ pub type BlocksInRecord = fn(&[u8], Option<Hash>) -> Result<Vec<Rc<Block>>, Stri
 ///
 /// Before its first input, such a machine may get a checkpoint, and then the records that follow it, one by one. After
 /// each flush, every block of its chain must be in one of its records.
-pub trait Checkpointed {
+pub trait StandaloneMachine {
     /// Applies a record of an earlier incarnation.
     ///
     /// # Errors
@@ -42,6 +43,9 @@ pub trait Checkpointed {
 
     /// Returns the function that reads the blocks in this machine's records.
     fn blocks_in_record(&self) -> BlocksInRecord;
+
+    /// Returns the latest session of a client that the machine knows. It ignores requests of earlier ones.
+    fn latest_session(&self, client: NodeName) -> Option<u64>;
 
     /// Applies the records of a whole log.
     ///
