@@ -2,8 +2,8 @@
 //!
 //! The advice is complete: what to stop, which data is in the way, and every command with the user's other options.
 //!
-//! Deliberately missing: doing any of it, because that deletes data; and advice for `--cluster`, whose other machines
-//! and directories are unknown here.
+//! Deliberately missing: doing any of it, or advising to delete data, because the old cluster may be the wanted one;
+//! and advice for `--cluster`, whose other machines and directories are unknown here.
 
 use std::path::{Path, PathBuf};
 
@@ -31,7 +31,7 @@ pub fn advice(id: u32, arguments: &ServerArguments, error: &FatalError) -> Optio
 /// Returns the advice for a server whose id is above the size of its cluster.
 fn for_missing_member(id: u32, size: u32, arguments: &ServerArguments) -> Option<String> {
     let data = arguments.data.as_deref();
-    // If the larger cluster exists, only the option was forgotten, and its data must not be removed.
+    // If the larger cluster exists, only the option was forgotten, and its data must stay.
     for directory in [data.map_or_else(|| default_data(id), Path::to_owned), default_data(1)] {
         let members = ServerFolder::members_at(&directory).unwrap_or_default();
         if members.contains(&NodeName::server(id)) {
@@ -47,7 +47,8 @@ fn for_missing_member(id: u32, size: u32, arguments: &ServerArguments) -> Option
         return None;
     }
     let command = server_command(arguments, id, wanted, data);
-    let steps = steps(arguments, &servers(size), wanted);
+    let old = ServerFolder::members_at(&default_data(1)).unwrap_or_else(|| servers(size));
+    let steps = steps(arguments, &old, wanted);
     Some(format!(
         "A cluster of {wanted} servers needs --servers {wanted} on every server and client. If the others have it, run:\n  \
          {command}\nOtherwise, start over:\n{steps}"
@@ -57,16 +58,18 @@ fn for_missing_member(id: u32, size: u32, arguments: &ServerArguments) -> Option
 /// Returns the numbered steps from a cluster of the servers `old` to one of `size` servers.
 fn steps(arguments: &ServerArguments, old: &[NodeName], size: u32) -> String {
     let mut steps = vec!["Stop all servers and clients: type `exit` in each terminal.".to_owned()];
-    let unused = unused_directory(size);
+    let unused = unused_directory(&size.to_string());
     let has_fixed_members = arguments.cluster.standalone_protocol().consistency == Consistency::Consensus;
     // With --data, the directories of the other servers are unknown.
     let has_new_directories = has_fixed_members && arguments.data.is_some();
-    if has_fixed_members && !has_new_directories {
-        let remove = ShellCommand::new("rm -rf").arguments(old.iter().map(|server| default_data(server.number)));
+    let in_the_way: Vec<_> =
+        old.iter().map(|server| default_data(server.number)).filter(|data| data.exists()).collect();
+    if has_fixed_members && !has_new_directories && !in_the_way.is_empty() {
+        let aside = unused_directory("old");
+        let create = ShellCommand::new("mkdir").arguments([&aside]);
+        let rename = ShellCommand::new("mv").arguments(in_the_way).arguments([&aside]);
         steps.push(format!(
-            "Delete the old cluster with all its keys, because its members cannot change:\n       {remove}\n     \
-             To keep it instead, add `--data {}/server-ID` to each server below.",
-            unused.display()
+            "Move the old cluster and its keys aside, because its members cannot change:\n       {create}\n       {rename}"
         ));
     }
     let server = |id| {
@@ -102,9 +105,9 @@ fn servers(size: u32) -> Vec<NodeName> {
     (1..=size).map(NodeName::server).collect()
 }
 
-/// Returns a directory that does not exist yet, for the data of a new cluster.
-fn unused_directory(size: u32) -> PathBuf {
-    let others = (2..).map(|number| format!("data-{size}-{number}"));
-    let mut names = [format!("data-{size}")].into_iter().chain(others).map(PathBuf::from);
+/// Returns a directory that does not exist yet, for the data of a cluster.
+fn unused_directory(suffix: &str) -> PathBuf {
+    let others = (2..).map(|number| format!("data-{suffix}-{number}"));
+    let mut names = [format!("data-{suffix}")].into_iter().chain(others).map(PathBuf::from);
     names.find(|name| !name.exists()).expect("the names have no end")
 }

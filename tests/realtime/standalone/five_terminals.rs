@@ -33,18 +33,15 @@ fn pasted(cluster: &Cluster, line: &str) -> Command {
 }
 
 /// Follows the numbered steps of an error. Returns what the new cluster has under the old key.
-fn follow(cluster: &mut Cluster, error: &str, keeps_old_data: bool) -> String {
+fn follow(cluster: &mut Cluster, error: &str) -> String {
     let (_, steps) = error.split_once("1. Stop all servers and clients").unwrap_or_else(|| panic!("{error}"));
     cluster.alive().into_iter().for_each(|server| cluster.leave(server));
     let commands = |program: &'static str| steps.lines().map(str::trim).filter(move |line| line.starts_with(program));
-    let mut addition = "";
-    if keeps_old_data {
-        addition = steps.split_once("add `").unwrap().1.split_once('`').unwrap().0;
-    } else {
-        commands("rm ").for_each(|line| assert!(pasted(cluster, line).status().unwrap().success()));
+    for line in commands("mkdir ").chain(commands("mv ")) {
+        assert!(pasted(cluster, line).status().unwrap().success());
     }
     for (id, line) in (1..).zip(commands("server ")) {
-        cluster.start_as(id, pasted(cluster, &format!("{line} {}", addition.replace("ID", &id.to_string()))));
+        cluster.start_as(id, pasted(cluster, line));
     }
     assert_eq!(cluster.alive(), [1, 2, 3, 4, 5]);
     let output = ended(pasted(cluster, commands("client ").next().unwrap()), "put new 1\nget old\n");
@@ -58,15 +55,14 @@ fn follow(cluster: &mut Cluster, error: &str, keeps_old_data: bool) -> String {
 
 #[test]
 fn the_first_error_has_the_whole_remedy() {
-    for (id, keeps_old_data) in [("4", false), ("5", true)] {
+    for id in ["4", "5"] {
         let mut cluster = bootstrapped(Plan { arguments: WITH_SECRET, ..Plan::by_port("raft") });
         let error = error_of(&cluster, &[id], 2);
-        assert_eq!(follow(&mut cluster, &error, keeps_old_data), "KEY_DOES_NOT_EXIST");
-        if keeps_old_data {
-            cluster.alive().into_iter().for_each(|server| cluster.leave(server));
-            (1..=3).for_each(|server| cluster.start(server));
-            assert_eq!(cluster.answers(1, "get old\n"), ["1"]);
-        }
+        assert_eq!(follow(&mut cluster, &error), "KEY_DOES_NOT_EXIST");
+        // Nothing is lost.
+        cluster.alive().into_iter().for_each(|server| cluster.leave(server));
+        (1..=3).for_each(|server| cluster.start_with(server, &["--data", &format!("data-old/server-{server}")]));
+        assert_eq!(cluster.answers(1, "get old\n"), ["1"]);
     }
 }
 
@@ -80,7 +76,7 @@ fn the_error_after_a_restart_with_the_option_has_the_whole_remedy() {
         cluster.leave(1);
         let error = error_of(&cluster, &[&["1", "--servers", "5"], data].concat(), 4);
         assert!(cluster.data(1).join("log").exists());
-        assert_eq!(follow(&mut cluster, &error, false), "KEY_DOES_NOT_EXIST");
+        assert_eq!(follow(&mut cluster, &error), "KEY_DOES_NOT_EXIST");
     }
 }
 
@@ -88,18 +84,18 @@ fn the_error_after_a_restart_with_the_option_has_the_whole_remedy() {
 fn gossip_keeps_its_data() {
     let mut cluster = bootstrapped(Plan::by_port("gossip"));
     let error = error_of(&cluster, &["4"], 2);
-    assert!(!error.contains("rm "), "{error}");
-    follow(&mut cluster, &error, false);
+    assert!(!error.contains("mv "), "{error}");
+    follow(&mut cluster, &error);
     assert!((1..=3).any(|server| cluster.store(server).contains(&"old:1".to_owned())));
 }
 
 #[test]
-fn a_forgotten_option_never_advises_deleting_the_cluster_of_five() {
+fn a_forgotten_option_never_advises_replacing_the_cluster_of_five() {
     let mut cluster = Cluster::planned(Plan::by_port("raft"));
     (1..=2).for_each(|server| cluster.start_with(server, &["--servers", "5"]));
     cluster.server(1).wait_for_remark("connected to server 2");
     let error = error_of(&cluster, &["4"], 2);
-    assert!(!error.contains("rm "), "{error}");
+    assert!(!error.contains("mv "), "{error}");
     cluster.start_as(4, pasted(&cluster, error.lines().last().unwrap()));
     cluster.server(1).wait_for_remark("connected to server 4");
 }

@@ -158,7 +158,7 @@ impl Chain {
     /// Returns the blocks after the first `skipped`, up to the height `end`, evicted or not. They end early at one that
     /// the archive cannot read.
     pub fn read(&self, skipped: u64, end: u64) -> impl Iterator<Item = Rc<Block>> + '_ {
-        (skipped..end).map_while(|before| self.read_one(before + 1))
+        (skipped..end).map_while(|before| self.read_one(before + 1)).fuse()
     }
 
     fn read_one(&self, height: u64) -> Option<Rc<Block>> {

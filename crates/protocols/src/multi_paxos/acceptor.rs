@@ -184,10 +184,11 @@ impl Acceptor {
     /// transfer that begins again then does not repeat them. Returns the number of blocks that the next piece has to
     /// follow, if that has changed.
     pub fn skip_decided(&mut self) -> Option<u64> {
-        let decided = self.log.decided();
-        let staged = self.staged.as_mut().filter(|staged| staged.pending.next() < decided)?;
-        staged.pending = PendingBlocks::after(decided);
-        Some(decided)
+        // The last decided block is compared with the leader's, whose log may lack what a greater ballot has decided.
+        let skip = self.log.decided().saturating_sub(1);
+        let staged = self.staged.as_mut().filter(|staged| staged.pending.next() < skip)?;
+        staged.pending = PendingBlocks::after(skip);
+        Some(skip)
     }
 
     /// [Applies](Self::apply_decided) the staged blocks that their leader has decided.

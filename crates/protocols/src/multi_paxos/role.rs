@@ -55,15 +55,15 @@ pub struct Adoption {
     /// The blocks after those of this server's own log that stay.
     pub pending: PendingBlocks,
     /// The number of blocks that have arrived.
-    pub come: usize,
+    pub received: usize,
     /// The number of blocks that had arrived when the last round ended; none if the adoption began later.
-    pub come_before: Option<usize>,
+    pub received_before: Option<usize>,
 }
 
 impl Adoption {
     /// Begins to adopt the blocks of another server after the first `skip`.
     pub fn begin(from: NodeName, extent: AcceptedExtent, skip: u64) -> Self {
-        Self { from, extent, pending: PendingBlocks::after(skip), come: 0, come_before: None }
+        Self { from, extent, pending: PendingBlocks::after(skip), received: 0, received_before: None }
     }
 }
 
@@ -73,10 +73,10 @@ impl Preparation {
     pub fn resume(&mut self, from: NodeName, piece: &Blocks) {
         let is_continued = |adoption: &Adoption| {
             adoption.pending.next() == piece.skip
-                && (adoption.come > 0 || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
+                && (adoption.received > 0 || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
         };
         if piece.ballot == Some(self.ballot)
-            && self.adoption.as_ref().is_none_or(|adoption| adoption.come == 0)
+            && self.adoption.as_ref().is_none_or(|adoption| adoption.received == 0)
             && self.suspended.get(&from).is_some_and(is_continued)
         {
             self.adoption = self.suspended.remove(&from);

@@ -146,18 +146,18 @@ impl Shell {
     /// The log is corrupt or cannot be read or written, or the machine refuses its records.
     pub fn recover(
         program: &Program,
-        mut log: LogRecovery,
+        log: LogRecovery,
         checkpoints: CheckpointOptions,
         setup: &Setup,
         now: Time,
         effects: &mut Vec<NodeOutput>,
     ) -> Result<Self, ShellError> {
-        let recovered = Checkpointer::recover(checkpoints, &mut log, || (program.machine)(setup.clone()));
-        let (checkpointer, machine) = recovered.map_err(|error| match error {
+        let place = log.contents.place.clone();
+        let recovered = Checkpointer::recover(checkpoints, log, || (program.machine)(setup.clone()));
+        let (checkpointer, machine, log) = recovered.map_err(|error| match error {
             RecoveryError::Log(error) => ShellError::Log(error),
-            RecoveryError::Record(why) => ShellError::Records { place: log.contents.place.clone(), source: why.into() },
+            RecoveryError::Record(why) => ShellError::Records { place, source: why.into() },
         })?;
-        let (log, _cut) = log.finish()?;
         let mut shell = Self { machine, checkpointer: Some(checkpointer), log: Some(log), outputs: Outputs::default() };
         shell.step(now, AnyInput::Start { records: &[] }, effects)?;
         Ok(shell)

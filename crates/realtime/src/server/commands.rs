@@ -127,7 +127,7 @@ impl RunningServer {
         self.peers.set_link(other, link)
     }
 
-    /// Mends the links to all nodes except `but`. Returns which nodes are connected then.
+    /// Restores the links to all nodes except `but`. Returns which nodes are connected then.
     pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> PeerStates {
         for other in self.cut_links().into_iter().filter(|other| !but.contains(other)) {
             self.set_link(other, PeerLink::Open);

@@ -202,7 +202,7 @@ impl PaxosServer {
         }
         // Of logs of two leaders only the decided prefix is certain to be equal.
         let skip = if own.is_part_of_one_log_with(&extent) { own.length } else { own.decided };
-        let begun = preparation.suspended.remove(&from).filter(|begun| begun.come > 0 && begun.extent == extent);
+        let begun = preparation.suspended.remove(&from).filter(|begun| begun.received > 0 && begun.extent == extent);
         let adoption = begun.unwrap_or(Adoption::begin(from, extent, skip));
         let pull = PaxosPull { ballot: Some(preparation.ballot), skip: adoption.pending.next() };
         preparation.adoption = Some(adoption);
@@ -248,7 +248,7 @@ impl PaxosServer {
             return Ok(());
         }
         pending.blocks.extend_from_slice(&piece.blocks);
-        adoption.come += piece.blocks.len();
+        adoption.received += piece.blocks.len();
         if piece.more {
             outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: Some(ballot), skip: pending.next() }));
             return self.apply_decided_adopted(outputs);
@@ -343,8 +343,8 @@ impl PaxosServer {
             outputs.send_message(other, PaxosMessage::Prepare(prepare));
         }
         let Some(adoption) = &mut preparation.adoption else { return Ok(()) };
-        let come = adoption.come;
-        if adoption.come_before.replace(come) != Some(come) {
+        let received = adoption.received;
+        if adoption.received_before.replace(received) != Some(received) {
             return Ok(());
         }
         // A server that sends no more of its log may be gone. The promises of another majority suffice.
@@ -352,7 +352,7 @@ impl PaxosServer {
         if let Some(adoption) = preparation.adoption.take()
             && self.revision > Revision::First
         {
-            preparation.suspended.insert(from, Adoption { come_before: None, ..adoption });
+            preparation.suspended.insert(from, Adoption { received_before: None, ..adoption });
         }
         self.give_up_adoption(from, outputs)
     }

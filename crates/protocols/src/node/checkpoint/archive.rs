@@ -27,7 +27,7 @@ const RECENT_SEGMENTS: usize = 4;
 /// The number of old segments that are cached. Each follower that catches up, and the console, reads its own.
 const CACHED_SEGMENTS: usize = 3;
 
-/// A place in the log at which the chain had `height` blocks, all of which were decided later.
+/// A position in the log at which the chain had `height` blocks, all of which were decided later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     offset: u64,

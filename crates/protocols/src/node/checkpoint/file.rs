@@ -4,7 +4,7 @@
 //! offset  bytes
 //!      0      4  magic: "SBC1"
 //!      4      4  CRC-32 of everything behind it, little-endian
-//!      8         postcard: the end of the last frame that it covers, the marks, and the machine's state
+//!      8         postcard: the log's owner, the end of the last frame that it covers, the marks, and the machine's state
 //! ```
 //!
 //! It is written to a second file, synced, and renamed. The directory is not synced, because the previous checkpoint is
@@ -18,7 +18,7 @@ use std::thread::{self, JoinHandle};
 use splitbrain_core::machine::StandaloneMachine;
 
 use crate::node::checkpoint::archive::Mark;
-use crate::node::log::FrameEnd;
+use crate::node::log::{FrameEnd, LogOwner};
 
 /// The first bytes of the file. The digit is the version of its format, and of the states of all protocols.
 const MAGIC: &[u8; 4] = b"SBC1";
@@ -50,8 +50,8 @@ pub enum CheckpointProblem {
     /// The file has a wrong checksum, or another format.
     #[error("it is damaged, or has an unknown format")]
     Damaged,
-    /// The log does not have the frame after which the checkpoint was written.
-    #[error("it belongs to another log, or to a longer one")]
+    /// The log has another owner, or another frame where the checkpoint was written.
+    #[error("it belongs to another log")]
     OtherLog,
     /// The machine refuses the state.
     #[error("its state is invalid: {0}")]
@@ -66,6 +66,8 @@ pub enum CheckpointProblem {
 
 /// A checkpoint that was read.
 pub struct Checkpoint {
+    /// The owner of its log.
+    pub owner: LogOwner,
     /// The end of the last frame that it covers.
     pub end: FrameEnd,
     marks: Vec<Mark>,
@@ -79,8 +81,8 @@ impl Checkpoint {
         if header != header_of(body) {
             return None;
         }
-        let ((end, marks), state) = postcard::take_from_bytes(body).ok()?;
-        Some(Self { end, marks, state_offset: bytes.len() - state.len(), bytes })
+        let ((owner, end, marks), state) = postcard::take_from_bytes(body).ok()?;
+        Some(Self { owner, end, marks, state_offset: bytes.len() - state.len(), bytes })
     }
 
     /// Returns the machine's state.
@@ -106,6 +108,7 @@ fn header_of(body: &[u8]) -> Vec<u8> {
 /// The file of a checkpoint. Dropping it waits for a write that has begun.
 pub struct CheckpointFile {
     path: PathBuf,
+    owner: LogOwner,
     /// The write that has begun, or the reason why it could not.
     writer: Option<io::Result<JoinHandle<io::Result<()>>>>,
     /// Whether the last write has failed. Failures in a row are reported once.
@@ -113,8 +116,8 @@ pub struct CheckpointFile {
 }
 
 impl CheckpointFile {
-    pub fn new(path: PathBuf) -> Self {
-        Self { path, writer: None, is_failing: false }
+    pub fn new(path: PathBuf, owner: LogOwner) -> Self {
+        Self { path, owner, writer: None, is_failing: false }
     }
 
     /// Reads the checkpoint, if there is one.
@@ -127,15 +130,14 @@ impl CheckpointFile {
     }
 
     /// Removes a checkpoint that cannot be used, so that a log which grows again is not taken for its log.
-    pub fn discard(&mut self, problem: CheckpointProblem) -> CheckpointError {
+    pub fn remove(&self) {
         // If it stays, the next checkpoint replaces it or reports why it cannot.
         let _ = fs::remove_file(&self.path);
-        CheckpointError { path: self.path.clone(), problem }
     }
 
     /// Encodes a checkpoint, and begins to write it. Returns its size in bytes.
     pub fn write(&mut self, end: FrameEnd, marks: &[Mark], machine: &dyn StandaloneMachine) -> u64 {
-        let mut body = postcard::to_stdvec(&(end, marks)).expect("memory takes any number of bytes");
+        let mut body = postcard::to_stdvec(&(&self.owner, end, marks)).expect("memory takes any number of bytes");
         machine.save(&mut body);
         let (path, size) = (self.path.clone(), (HEADER_BYTES + body.len()) as u64);
         self.writer = Some(thread::Builder::new().name("checkpoint".to_owned()).spawn(move || replace(&path, &body)));

@@ -10,7 +10,7 @@
 //! 1. A checkpoint covers only frames that are synced. It is written on a thread of its own, and replaces the previous one
 //!    when it is durable. Whichever of the two a crash leaves is valid.
 //! 2. A checkpoint that is damaged, belongs to another log, or is not continued by the later records is discarded, and
-//!    the whole log is read. The memory for that is bounded too.
+//!    the whole log is read. The memory for that is bounded too. A log that ends before its own checkpoint is refused.
 //! 3. No output of the machine takes effect after it has met a damaged block.
 //!
 //! Deliberately missing: repair of a damaged block from another server; and incremental checkpoints, so the server pauses
@@ -29,7 +29,7 @@ use splitbrain_core::machine::{AnyMachine, StandaloneMachine, Violation};
 use crate::node::checkpoint::archive::LogArchive;
 use crate::node::checkpoint::file::{Checkpoint, CheckpointFile};
 pub use crate::node::checkpoint::file::{CheckpointError, CheckpointProblem};
-use crate::node::log::{FrameEnd, LogError, LogRecovery};
+use crate::node::log::{FrameEnd, Log, LogError, LogRecovery};
 
 /// The log grows by at least so many times the size of a checkpoint before the next one. So the cost of checkpoints for
 /// each operation does not grow with the store.
@@ -43,7 +43,7 @@ pub struct CheckpointOptions {
     pub interval_bytes: u64,
     /// Gets the problems with the file. None of them stops the server.
     pub on_error: Box<dyn Fn(CheckpointError)>,
-    /// Gets every record of the log at the start. If this is set, the checkpoint is not read.
+    /// Gets every record of the log at the start. If this is set, the checkpoint is not restored.
     pub on_record: Option<RecordObserver>,
 }
 
@@ -75,7 +75,8 @@ pub struct Checkpointer {
 }
 
 impl Checkpointer {
-    /// Creates a machine, and gives it the checkpoint and the later records, or else all records.
+    /// Creates a machine, and gives it the checkpoint and the later records, or else all records. Also returns
+    /// the log, which is ready for appends.
     ///
     /// # Errors
     /// The log cannot be read, or the machine refuses a record in it.
@@ -84,30 +85,36 @@ impl Checkpointer {
     /// If the machine cannot run as a standalone server.
     pub fn recover(
         mut options: CheckpointOptions,
-        log: &mut LogRecovery,
+        mut log: LogRecovery,
         create: impl Fn() -> Box<dyn AnyMachine>,
-    ) -> Result<(Self, Box<dyn AnyMachine>), RecoveryError> {
-        let mut file = CheckpointFile::new(options.path.clone());
-        let saved = if options.on_record.is_some() { Ok(None) } else { file.read() };
-        let restored = match saved {
-            Ok(Some(checkpoint)) => Recovery::new(create(), log, &options).restore(checkpoint, log)?.map(Some),
-            Ok(None) => Ok(None),
-            Err(problem) => Err(problem),
-        };
-        let restored = restored.unwrap_or_else(|problem| {
-            (options.on_error)(file.discard(problem));
-            None
-        });
+    ) -> Result<(Self, Box<dyn AnyMachine>, Log), RecoveryError> {
+        let file = CheckpointFile::new(options.path.clone(), log.owner.clone());
+        // A log without records is new or was emptied, so any checkpoint is left over from another one.
+        let (mut restored, mut is_unusable) = (None, !log.has_records());
+        if !is_unusable {
+            match Recovery::from_checkpoint(&file, &mut log, &options, &create)? {
+                Ok(recovery) => restored = recovery,
+                Err(problem) => {
+                    (options.on_error)(CheckpointError { path: options.path.clone(), problem });
+                    is_unusable = true;
+                }
+            }
+        }
         let Recovery { machine, archive, due_at } = match restored {
             Some(recovery) => recovery,
             None => {
                 log.rewind();
-                let mut recovery = Recovery::new(create(), log, &options);
-                recovery.replay(log, options.on_record.take())?;
+                let mut recovery = Recovery::new(create(), &log, &options);
+                recovery.replay(&mut log, options.on_record.take())?;
                 recovery
             }
         };
-        Ok((Self { options, file, archive, due_at }, machine))
+        let (log, _torn_write) = log.finish()?;
+        // This waits until the log is accepted: next to a damaged log, the checkpoint may be the only copy of the store.
+        if is_unusable {
+            file.remove();
+        }
+        Ok((Self { options, file, archive, due_at }, machine, log))
     }
 
     /// Evicts old blocks, and begins to write a checkpoint if one is due. All records of the machine must be synced, and
@@ -155,20 +162,40 @@ impl Recovery {
         Self { machine, archive, due_at: options.interval_bytes }
     }
 
-    /// Gives the machine a checkpoint and the records after it. The inner error is one that the whole log may not have.
+    /// Recovers from the checkpoint, unless there is none or all records are wanted. The inner error is one that a recovery
+    /// from the whole log may not have.
+    fn from_checkpoint(
+        file: &CheckpointFile,
+        log: &mut LogRecovery,
+        options: &CheckpointOptions,
+        create: impl Fn() -> Box<dyn AnyMachine>,
+    ) -> Result<Result<Option<Self>, CheckpointProblem>, LogError> {
+        let checkpoint = match file.read() {
+            Ok(Some(checkpoint)) => checkpoint,
+            Ok(None) => return Ok(Ok(None)),
+            Err(problem) => return Ok(Err(problem)),
+        };
+        if checkpoint.owner != log.owner || !log.skip_to(checkpoint.end)? {
+            return Ok(Err(CheckpointProblem::OtherLog));
+        }
+        if options.on_record.is_some() {
+            return Ok(Ok(None));
+        }
+        Ok(Self::new(create(), log, options).restore(checkpoint, log)?.map(Some))
+    }
+
+    /// Gives the machine a checkpoint, and the records after it.
     fn restore(
         mut self,
         checkpoint: Checkpoint,
         log: &mut LogRecovery,
     ) -> Result<Result<Self, CheckpointProblem>, LogError> {
-        if !log.skip_to(checkpoint.end)? {
-            return Ok(Err(CheckpointProblem::OtherLog));
-        }
         if let Err(why) = standalone(&mut *self.machine).restore(checkpoint.state()) {
             return Ok(Err(CheckpointProblem::Refused(why)));
         }
         self.due_at = next_due(checkpoint.end, checkpoint.size(), self.due_at);
         self.archive.restore(checkpoint.into_marks());
+        self.archive.advance(standalone(&mut *self.machine), log.end().offset);
         match self.replay(log, None) {
             Ok(()) => Ok(Ok(self)),
             Err(RecoveryError::Log(error)) => Err(error),

@@ -102,9 +102,18 @@ pub enum LogProblem {
         /// The end of the last good frame, as an offset in the file.
         whole: u64,
     },
+    /// The log is shorter than it was at its last checkpoint.
+    #[error(
+        "the log ends before offset {synced}, up to which it was synced according to the file `checkpoint`, so it may \
+         lack acknowledged writes. Nothing was changed; restore the whole log, or use an empty data directory"
+    )]
+    BehindCheckpoint {
+        /// The end of the checkpoint's last frame, as an offset in the file.
+        synced: u64,
+    },
     /// Blocks before the checkpoint cannot be read back.
     #[error(
-        "{} damaged: {why}. Nothing of that was served; restore the file from a backup, or use an empty data \
+        "{} damaged: {why}. Nothing of that was served; copy the damaged bytes from a backup, or use an empty data \
          directory",
         if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
     )]
@@ -257,7 +266,8 @@ impl LogContents {
 pub struct LogRecovery {
     /// The file.
     pub contents: LogContents,
-    owner: LogOwner,
+    /// The node that opens the log.
+    pub owner: LogOwner,
     reader: LogReader,
     /// The end of the frames that were read or skipped.
     end: FrameEnd,
@@ -295,12 +305,18 @@ impl LogRecovery {
         self.end = FrameEnd::default();
     }
 
-    /// Skips the frames up to `end`. Returns false, and skips nothing, if this log has no such frame.
+    /// Skips the frames up to `end`, which this node has synced. Returns false, and skips nothing, if the log has another
+    /// frame there.
     ///
     /// # Errors
-    /// The file cannot be read.
+    /// The log is shorter, or cannot be read.
     pub fn skip_to(&mut self, end: FrameEnd) -> Result<bool, LogError> {
-        let has_frame = self.has_records && self.reader.has(end).map_err(|source| self.contents.unreadable(source))?;
+        let unreadable = |source| self.contents.unreadable(source);
+        if !self.reader.reaches(end.offset).map_err(unreadable)? {
+            let synced = self.contents.offset_in_file(end.offset);
+            return Err(self.contents.error(LogProblem::BehindCheckpoint { synced }));
+        }
+        let has_frame = self.reader.has(end).map_err(unreadable)?;
         if has_frame {
             self.end = end;
         }

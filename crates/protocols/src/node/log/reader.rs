@@ -87,17 +87,17 @@ impl LogReader {
         Ok(Some(records))
     }
 
-    /// Returns whether this log has the frame that ends at `end`. Its records are not checked.
+    /// Returns whether this log has the header of the frame that ends at `end`.
     pub(super) fn has(&mut self, end: FrameEnd) -> io::Result<bool> {
         let Some(start) = end.last.and_then(|last| end.offset.checked_sub(last.frame_length())) else {
             return Ok(false);
         };
-        Ok(FrameHeader::read(self.bytes(start, HEADER_BYTES)?) == end.last && self.reaches(end.offset)?)
+        Ok(FrameHeader::read(self.bytes(start, HEADER_BYTES)?) == end.last)
     }
 
-    /// Returns whether the file has at least `length` bytes, which must be more than 0.
+    /// Returns whether the file has at least `length` bytes.
     pub(super) fn reaches(&mut self, length: u64) -> io::Result<bool> {
-        Ok(!self.bytes(length - 1, 1)?.is_empty())
+        Ok(length == 0 || !self.bytes(length - 1, 1)?.is_empty())
     }
 
     /// Searches the rest of the file for a good frame. If there is none, whatever follows `end` is a torn write.

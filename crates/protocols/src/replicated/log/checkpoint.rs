@@ -18,13 +18,13 @@ pub struct LogCheckpoint<'a> {
     /// The hash of the last decided block.
     hash: Option<Hash>,
     store: Cow<'a, BTreeMap<Value, Value>>,
-    answers: Vec<LastAnswer>,
+    results: Vec<LastResult>,
     undecided: Cow<'a, [Rc<Block>]>,
 }
 
 /// The last decided request of a client, which it may repeat.
 #[derive(Debug, Serialize, Deserialize)]
-struct LastAnswer {
+struct LastResult {
     request: RequestId,
     height: u64,
     result: OperationResult,
@@ -37,18 +37,18 @@ impl ReplicatedLog {
             decided: self.decided,
             hash: self.hash_at(self.decided),
             store: Cow::Borrowed(&self.store.values),
-            answers: self.last_answers().collect(),
+            results: self.last_results().collect(),
             undecided: Cow::Borrowed(self.blocks_after(self.decided)),
         }
     }
 
     /// Restores a checkpoint in an empty log. All decided blocks then count as evicted.
     pub(crate) fn restore(&mut self, checkpoint: LogCheckpoint<'_>) -> Result<(), String> {
-        let LogCheckpoint { decided, hash, store, answers, undecided } = checkpoint;
+        let LogCheckpoint { decided, hash, store, results, undecided } = checkpoint;
         self.chain.resume(decided, hash);
         self.decided = decided;
         self.store.values = store.into_owned();
-        for LastAnswer { request, height, result } in answers {
+        for LastResult { request, height, result } in results {
             self.requests.restore(request, height);
             self.evicted_results.insert(height, result);
         }
@@ -67,16 +67,16 @@ impl ReplicatedLog {
             // Changes are reported from blocks in memory, so these are reported by digest and length only.
             self.end_recovery();
         }
-        let evicted = self.last_answers().filter(|answer| answer.height <= height);
-        self.evicted_results = evicted.map(|answer| (answer.height, answer.result)).collect();
+        let evicted = self.last_results().filter(|last| last.height <= height);
+        self.evicted_results = evicted.map(|last| (last.height, last.result)).collect();
         self.results.drain(..usize::try_from(height - before).expect("these blocks are in memory"));
         self.chain.evict(height);
     }
 
-    fn last_answers(&self) -> impl Iterator<Item = LastAnswer> + '_ {
+    fn last_results(&self) -> impl Iterator<Item = LastResult> + '_ {
         self.requests.last_decided().map(|(request, height)| {
             let result = self.outcome(height).expect("the result of a client's last request is kept").clone();
-            LastAnswer { request, height, result }
+            LastResult { request, height, result }
         })
     }
 }

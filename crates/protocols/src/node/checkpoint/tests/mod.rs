@@ -115,7 +115,7 @@ fn a_server_that_lost_its_disk_stays_a_learner() {
             let role = server.shell().machine.take_changes().role;
             assert_eq!(role, Some(splitbrain_core::wire::ServerRole::Learner));
         }
-        assert!(matches!(problems(&server)[..], [CheckpointProblem::OtherLog]) && server.checkpoint_path().exists());
+        assert!(problems(&server).is_empty() && server.checkpoint_path().exists());
     }
 }
 
@@ -144,21 +144,35 @@ fn a_checkpoint_that_is_damaged_or_cut_anywhere_is_rebuilt() {
 
 #[test]
 fn the_checkpoint_of_another_log_is_not_used() {
-    for protocol in PROTOCOLS {
-        let mut other = server_with(protocol, 0);
+    for (protocol, other_protocol) in PROTOCOLS.iter().flat_map(|one| PROTOCOLS.iter().map(move |other| (one, other))) {
+        let mut other = server_with(other_protocol, 0);
         for msg_id in 101..=160 {
             put(&mut other, 1, msg_id);
         }
-        // The first log is shorter than the other one, and the second has other frames at the same offsets.
-        for puts in [20, 90] {
-            let mut server = server_with(protocol, puts);
-            let blocks = server.blocks();
-            server.stop();
-            fs::copy(other.checkpoint_path(), server.checkpoint_path()).unwrap();
-            restart(&mut server);
-            assert!(matches!(problems(&server)[..], [CheckpointProblem::OtherLog]));
-            assert_eq!(server.blocks(), blocks);
-        }
+        // A log with the same owner has other frames at the same offsets. One with another owner may also be shorter.
+        let mut server = server_with(protocol, if protocol.name == other_protocol.name { 90 } else { 20 });
+        let blocks = server.blocks();
+        server.stop();
+        fs::copy(other.checkpoint_path(), server.checkpoint_path()).unwrap();
+        restart(&mut server);
+        assert!(matches!(problems(&server)[..], [CheckpointProblem::OtherLog]));
+        assert_eq!(server.blocks(), blocks);
+    }
+}
+
+/// The first log is from an old backup, and has forgotten acknowledged writes.
+#[test]
+fn a_log_that_is_behind_its_checkpoint_or_lacks_its_owner_is_refused_and_nothing_is_changed() {
+    let changes: [fn(&mut Vec<u8>); 2] = [|log| log.truncate(10 * frame::SECTOR_BYTES), |log| log[30] ^= 1];
+    for (protocol, change) in PROTOCOLS.iter().flat_map(|protocol| changes.map(|change| (protocol, change))) {
+        let mut server = server_with(protocol, 60);
+        server.stop();
+        server.with_log(change);
+        let files = |server: &Server| (server.with_log(|log| log.clone()), fs::read(server.checkpoint_path()).unwrap());
+        let before = files(&server);
+        let Err(ShellError::Log(error)) = server.start(NOW, None) else { panic!("it is not refused") };
+        assert!(matches!(error.problem, LogProblem::BehindCheckpoint { .. } | LogProblem::Corrupt(_)));
+        assert!(files(&server) == before && problems(&server).is_empty());
     }
 }
 
