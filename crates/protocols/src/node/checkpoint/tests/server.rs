@@ -107,7 +107,7 @@ impl Server {
         for effect in effects {
             match effect {
                 NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } => {
-                    self.sent.push((to, payload))
+                    self.sent.push((to, payload));
                 }
                 NodeOutput::SetTimer { id, after } => drop(self.timers.insert(id.into_owned(), now + after)),
                 NodeOutput::CancelTimer { id } => drop(self.timers.remove(&*id)),
