@@ -30,7 +30,7 @@ pub struct Secret {
 
 /// Why a secret file cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot use the secret file {}: {problem}. To create a secret, run `{RECIPE}`", .path.display())]
+#[error("cannot use the secret file {}: {problem}. Use a copy of the cluster's secret, or create the first one with `{RECIPE}`", .path.display())]
 pub struct SecretError {
     path: PathBuf,
     problem: Problem,

@@ -1,5 +1,6 @@
 //! Servers whose old blocks are only on the disk: restarts, catching up, damage, recordings, and power failures.
 
+use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::{env, fs};
@@ -77,6 +78,16 @@ fn a_damaged_old_block_ends_the_printed_chain_with_an_error() {
         let lines: Vec<_> = printed.lines().map(str::to_owned).collect();
         assert!(lines.len() < 5 && chain.starts_with(&lines), "{printed}");
     }
+}
+
+#[needs(linux)]
+#[test]
+fn a_chain_that_cannot_be_written_is_no_success() {
+    let (cluster, _) = single_server("raft");
+    fs::write(cluster.path("input"), "printBlockchain\n").unwrap();
+    let (input, full) = (File::open(cluster.path("input")).unwrap(), File::create("/dev/full").unwrap());
+    let output = cluster.server_command(&["1"]).stdin(input).stdout(full).output().unwrap();
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
 }
 
 /// Returns a cluster whose server 3 is down, and has missed several pieces of a log that the others have only on disk.

@@ -16,7 +16,7 @@ use splitbrain_core::wire::control::{Init, Inspect, InspectOk};
 use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
 use crate::node::checkpoint::{CheckpointOptions, Checkpointer, RecoveryError};
-use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, LogRecovery, Medium, OpenedLog};
+use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, LogRecovery, Medium, OpenedLog, REPAIR};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
 
 /// The place of a node's log in a simulation.
@@ -71,7 +71,7 @@ pub enum ShellError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// The machine refused the records in its log.
-    #[error("{place}: {source}; restore the file from a backup, or use an empty data directory")]
+    #[error("{place}: {source}; {REPAIR}")]
     Records {
         /// The name of the log in errors.
         place: String,

@@ -28,7 +28,7 @@ pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<V
     let (node, printer) = (options.node, console.printer.clone());
     let result = server::serve(options, server, printer.remarks(), move |server| {
         let printer = console.printer.clone();
-        console.attend(ServerConsole { node, server, printer, has_met_damage: false })
+        console.attend(ServerConsole { node, server, printer, is_output_incomplete: false })
     });
     // From now on remarks are written at once. One that waits for the next prompt would be lost.
     terminal.restore();
@@ -40,8 +40,8 @@ struct ServerConsole {
     node: NodeName,
     server: ServerHandle,
     printer: Printer,
-    /// Whether blocks could not be printed because the log is damaged.
-    has_met_damage: bool,
+    /// Whether something was not printed, because the log is damaged or standard output has failed.
+    is_output_incomplete: bool,
 }
 
 impl ConsoleNode for ServerConsole {
@@ -73,12 +73,13 @@ impl ConsoleNode for ServerConsole {
     }
 
     fn answer_failed(&mut self, error: &SystemError) {
+        self.is_output_incomplete = true;
         self.printer.remark(&error.to_string());
     }
 
     fn leave(&mut self, verdict: Verdict) {
         // A program that has read the printed chain must not take it for the whole chain.
-        let verdict = if self.has_met_damage { verdict.max(Verdict::Environment) } else { verdict };
+        let verdict = if self.is_output_incomplete { verdict.max(Verdict::Environment) } else { verdict };
         // The server may have left already.
         let _ = self.server.ask(move |server| server.leave(verdict));
     }
@@ -161,10 +162,11 @@ impl ServerConsole {
             if !lines.is_empty()
                 && let Err(error) = self.printer.answer(&lines.join("\n"))
             {
+                self.is_output_incomplete = true;
                 return Some(Err(error.to_string()));
             }
             if let Err(error) = read {
-                self.has_met_damage = true;
+                self.is_output_incomplete = true;
                 return Some(Err(format!("error: {error}")));
             }
         }

@@ -31,6 +31,7 @@ const HEADER_BYTES: usize = 8;
     path.display(),
     match problem {
         CheckpointProblem::Unwritable(_) => "no data is lost, but the next start takes longer",
+        CheckpointProblem::EmptyLog => "renamed it to `checkpoint.unused`",
         _ => "rebuilding the checkpoint from the log",
     }
 )]
@@ -51,8 +52,11 @@ pub enum CheckpointProblem {
     #[error("it is damaged, or has an unknown format")]
     Damaged,
     /// The log has another owner, or another frame where the checkpoint was written.
-    #[error("it belongs to another log")]
+    #[error("it does not match the log")]
     OtherLog,
+    /// The log has no records.
+    #[error("its log is missing or empty")]
+    EmptyLog,
     /// The machine refuses the state.
     #[error("its state is invalid: {0}")]
     Refused(String),
@@ -129,10 +133,11 @@ impl CheckpointFile {
         }
     }
 
-    /// Removes a checkpoint that cannot be used, so that a log which grows again is not taken for its log.
-    pub fn remove(&self) {
+    /// Renames a checkpoint that cannot be used, so that a log which grows again is not taken for its log. It is kept because
+    /// it is the last copy of the store if the log is lost. Returns whether there was one.
+    pub fn set_aside(&self) -> bool {
         // If it stays, the next checkpoint replaces it or reports why it cannot.
-        let _ = fs::remove_file(&self.path);
+        fs::rename(&self.path, self.path.with_extension("unused")).is_ok()
     }
 
     /// Encodes a checkpoint, and begins to write it. Returns its size in bytes.

@@ -9,7 +9,7 @@
 //! Guarantees:
 //! 1. A checkpoint covers only frames that are synced. It is written on a thread of its own, and replaces the previous one
 //!    when it is durable. Whichever of the two a crash leaves is valid.
-//! 2. A checkpoint that is damaged, belongs to another log, or is not continued by the later records is discarded, and
+//! 2. A checkpoint that is damaged, belongs to another log, or is not continued by the later records is set aside, and
 //!    the whole log is read. The memory for that is bounded too. A log that ends before its own checkpoint is refused.
 //! 3. No output of the machine takes effect after it has met a damaged block.
 //!
@@ -90,8 +90,8 @@ impl Checkpointer {
     ) -> Result<(Self, Box<dyn AnyMachine>, Log), RecoveryError> {
         let file = CheckpointFile::new(options.path.clone(), log.owner.clone());
         // A log without records is new or was emptied, so any checkpoint is left over from another one.
-        let (mut restored, mut is_unusable) = (None, !log.has_records());
-        if !is_unusable {
+        let (mut restored, mut is_unusable, is_empty) = (None, false, !log.has_records());
+        if !is_empty {
             match Recovery::from_checkpoint(&file, &mut log, &options, &create)? {
                 Ok(recovery) => restored = recovery,
                 Err(problem) => {
@@ -110,9 +110,11 @@ impl Checkpointer {
             }
         };
         let (log, _torn_write) = log.finish()?;
-        // This waits until the log is accepted: next to a damaged log, the checkpoint may be the only copy of the store.
+        // Nothing is changed until the log is accepted.
         if is_unusable {
-            file.remove();
+            file.set_aside();
+        } else if is_empty && file.set_aside() {
+            (options.on_error)(CheckpointError { path: options.path.clone(), problem: CheckpointProblem::EmptyLog });
         }
         Ok((Self { options, file, archive, due_at }, machine, log))
     }

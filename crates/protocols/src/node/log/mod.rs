@@ -35,6 +35,9 @@ use crate::node::log::medium::SharedMedium;
 /// The version of the log's format. Logs of other versions are refused.
 const FORMAT: u32 = 1;
 
+/// The remedy for a damaged log. A server with an older log would vote as if it had never acknowledged the later writes.
+pub(super) const REPAIR: &str = "copy the damaged bytes from a backup (not the whole file, which lacks later writes), or use an empty data directory";
+
 /// The owner of a log. It is the first record of the log, as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogOwner {
@@ -89,12 +92,12 @@ pub enum LogProblem {
         source: io::Error,
     },
     /// A frame before the end of the log is corrupt.
-    #[error("{0}. Nothing was changed; restore the file from a backup, or use an empty data directory")]
+    #[error("{0}. Nothing was changed; {REPAIR}")]
     Corrupt(Corrupt),
     /// The end of the log is missing or damaged, although it was synced.
     #[error(
         "the log was synced up to offset {synced}, but is intact only up to offset {whole}: its end has been truncated \
-         or damaged. Nothing was changed; restore the file from a backup, or use an empty data directory"
+         or damaged. Nothing was changed; {REPAIR}"
     )]
     CutShort {
         /// The end of the synced part, as an offset in the file.
@@ -105,7 +108,7 @@ pub enum LogProblem {
     /// The log is shorter than it was at its last checkpoint.
     #[error(
         "the log ends before offset {synced}, up to which it was synced according to the file `checkpoint`, so it may \
-         lack acknowledged writes. Nothing was changed; restore the whole log, or use an empty data directory"
+         lack acknowledged writes. Nothing was changed; put the complete log back, or use an empty data directory"
     )]
     BehindCheckpoint {
         /// The end of the checkpoint's last frame, as an offset in the file.
@@ -113,8 +116,7 @@ pub enum LogProblem {
     },
     /// Blocks before the checkpoint cannot be read back.
     #[error(
-        "{} damaged: {why}. Nothing of that was served; copy the damaged bytes from a backup, or use an empty data \
-         directory",
+        "{} damaged: {why}. Nothing of that was served; {REPAIR}",
         if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
     )]
     DamagedBlocks {

@@ -172,8 +172,7 @@ fn a_flip_at_every_byte_before_the_last_frame_is_refused_with_its_place() {
         let (offset, good) = (if frame == 0 { 0 } else { ends[frame - 1] }, ends[frame]);
         let expected = format!(
             "data/log: the frame at offset {offset} is corrupt, but a later frame at offset {good} is intact, so a \
-             power failure cannot be the cause. Nothing was changed; restore the file from a backup, or use an empty \
-             data directory"
+             power failure cannot be the cause. Nothing was changed; {REPAIR}"
         );
         assert_eq!(Disk::holding(&flipped).refusal_for(&owner()), expected, "byte {at}");
     }

@@ -115,7 +115,8 @@ fn a_server_that_lost_its_disk_stays_a_learner() {
             let role = server.shell().machine.take_changes().role;
             assert_eq!(role, Some(splitbrain_core::wire::ServerRole::Learner));
         }
-        assert!(problems(&server).is_empty() && server.checkpoint_path().exists());
+        assert!(matches!(problems(&server)[..], [CheckpointProblem::EmptyLog]));
+        assert!(server.checkpoint_path().exists() && server.checkpoint_path().with_extension("unused").exists());
     }
 }
 
