@@ -116,7 +116,7 @@ pub enum LogProblem {
     },
     /// Blocks before the checkpoint cannot be read back.
     #[error(
-        "{} damaged: {why}. Nothing of that was served; {REPAIR}",
+        "{} damaged: {why}. No damaged block was printed or sent; {REPAIR}",
         if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
     )]
     DamagedBlocks {
