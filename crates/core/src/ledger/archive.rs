@@ -4,6 +4,11 @@ use std::fmt::Debug;
 use std::rc::Rc;
 
 use crate::ledger::block::Block;
+use crate::ledger::hash::Hash;
+
+/// Returns the blocks in a record of a protocol. It also gets the hash of the last block in the records before, for
+/// protocols whose records omit it.
+pub type BlocksInRecord = fn(&[u8], Option<Hash>) -> Result<Vec<Rc<Block>>, String>;
 
 /// Reads the blocks that a [`Chain`](super::Chain) has evicted. They never change, so a machine that reads them behaves
 /// like one that has them all in memory.

@@ -18,7 +18,7 @@ mod known;
 pub mod nonce;
 pub mod record;
 
-pub use archive::BlockArchive;
+pub use archive::{BlockArchive, BlocksInRecord};
 pub use block::{Block, BlockRecord, Checked, RequestId};
 pub use chain::Chain;
 pub use chain::{ChainError, Proof};

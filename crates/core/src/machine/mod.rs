@@ -20,8 +20,7 @@ pub use any::Program;
 pub use any::{AnyInput, AnyMachine, InputError};
 pub use outputs::{Output, Outputs};
 pub use payload::{DecodeError, Message, Packet, Payload, SessionResponse, TextBody};
-#[doc(hidden)]
-pub use standalone::{BlocksInRecord, StandaloneMachine};
+pub use standalone::StandaloneMachine;
 
 use serde::{Deserialize, Serialize};
 

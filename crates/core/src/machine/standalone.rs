@@ -2,20 +2,15 @@
 //!
 //! Deliberately missing: files, and when to write a checkpoint. See `node::checkpoint` in splitbrain-protocols.
 
-use std::rc::Rc;
-
 use crate::base::NodeName;
-use crate::ledger::{Block, Chain, Hash};
+use crate::ledger::{BlocksInRecord, Chain};
 use crate::machine::Violation;
-
-/// Returns the blocks in a record of a protocol. It also gets the hash of the last block in the records before, for
-/// protocols whose records omit it.
-pub type BlocksInRecord = fn(&[u8], Option<Hash>) -> Result<Vec<Rc<Block>>, String>;
 
 /// A machine that can restart from a checkpoint, and can leave its old blocks on the disk.
 ///
 /// Before its first input, such a machine may get a checkpoint, and then the records that follow it, one by one. After
 /// each flush, every block of its chain must be in one of its records.
+#[doc(hidden)]
 pub trait StandaloneMachine {
     /// Applies a record of an earlier incarnation.
     ///

@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::ledger::{Block, Chain, Hash, RequestId};
-use splitbrain_core::machine::{BlocksInRecord, Outputs, StandaloneMachine, Violation};
+use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, Hash, RequestId};
+use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 use splitbrain_core::wire::Stamp;
 
 use crate::gossip::messages::GossipWrite;

@@ -14,8 +14,8 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::ledger::chain::check_block;
-use splitbrain_core::ledger::{Block, BlockArchive, Hash};
-use splitbrain_core::machine::{BlocksInRecord, StandaloneMachine};
+use splitbrain_core::ledger::{Block, BlockArchive, BlocksInRecord, Hash};
+use splitbrain_core::machine::StandaloneMachine;
 
 use crate::node::log::{LogContents, LogError, LogProblem};
 

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::NodeName;
-use splitbrain_core::ledger::Chain;
-use splitbrain_core::machine::{BlocksInRecord, Outputs, StandaloneMachine, Violation};
+use splitbrain_core::ledger::{BlocksInRecord, Chain};
+use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 
 use crate::raft::log::RaftLogCheckpoint;
 use crate::raft::record::RaftRecord;
