@@ -116,7 +116,7 @@ fn a_client_is_named_by_its_name_whether_or_not_it_runs() {
     assert_eq!(at_server("failLink 2,c1"), ConsoleCommand::Cut([S(2), NodeName::client(1)].into()));
     for (line, help) in [
         ("failLink 2 c7", "type it at the console of server 2"),
-        ("failLink c1 c2", "clients have links only to servers"),
+        ("failLink c1 c2", "both are clients"),
         ("failLink 7", "server 7 is not in the cluster"),
         ("nominate c1", "error: "),
     ] {
