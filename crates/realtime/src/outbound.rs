@@ -1,7 +1,7 @@
 //! The bytes that wait to be written to one connection.
 //!
 //! With a secret, frames are held until the key exchange has ended, and are then encrypted a batch at a time. So no
-//! frame leaves in plaintext by mistake.
+//! frame leaves in plaintext accidentally.
 
 use std::rc::Rc;
 

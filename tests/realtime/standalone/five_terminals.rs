@@ -9,9 +9,13 @@ use crate::support::messages::assert_output;
 /// Starts three servers as the course describes, and writes a key.
 fn bootstrapped(plan: Plan) -> Cluster {
     let mut cluster = Cluster::with_secrets(plan);
-    (1..=3).for_each(|server| cluster.start(server));
+    for server in 1..=3 {
+        cluster.start(server);
+    }
     assert_eq!(cluster.answers(1, "put old 1\n"), ["success"]);
-    (1..=3).for_each(|server| cluster.server(server).wait_for_remark(&format!("server {server} started")));
+    for server in 1..=3 {
+        cluster.server(server).wait_for_remark(&format!("server {server} started"));
+    }
     cluster
 }
 
@@ -35,7 +39,9 @@ fn pasted(cluster: &Cluster, line: &str) -> Command {
 /// Follows the numbered steps of an error. Returns what the new cluster has under the old key.
 fn follow(cluster: &mut Cluster, error: &str) -> String {
     let (_, steps) = error.split_once("1. Stop all servers and clients").unwrap_or_else(|| panic!("{error}"));
-    cluster.alive().into_iter().for_each(|server| cluster.leave(server));
+    for server in cluster.alive() {
+        cluster.leave(server);
+    }
     let commands = |program: &'static str| steps.lines().map(str::trim).filter(move |line| line.starts_with(program));
     for line in commands("mkdir ").chain(commands("mv ")) {
         assert!(pasted(cluster, line).status().unwrap().success());
@@ -60,8 +66,12 @@ fn the_first_error_has_the_whole_remedy() {
         let error = error_of(&cluster, &[id], 2);
         assert_eq!(follow(&mut cluster, &error), "KEY_DOES_NOT_EXIST");
         // Nothing is lost.
-        cluster.alive().into_iter().for_each(|server| cluster.leave(server));
-        (1..=3).for_each(|server| cluster.start_with(server, &["--data", &format!("data-old/server-{server}")]));
+        for server in cluster.alive() {
+            cluster.leave(server);
+        }
+        for server in 1..=3 {
+            cluster.start_with(server, &["--data", &format!("data-old/server-{server}")]);
+        }
         assert_eq!(cluster.answers(1, "get old\n"), ["1"]);
     }
 }
@@ -71,7 +81,9 @@ fn the_error_after_a_restart_with_the_option_has_the_whole_remedy() {
     for data in [&[][..], &["--data", "./data/server-1"]] {
         let mut cluster = bootstrapped(Plan::by_port("multi-paxos"));
         // These two wait for the others, and already have data directories.
-        (4..=5).for_each(|server| cluster.start_with(server, &["--servers", "5"]));
+        for server in 4..=5 {
+            cluster.start_with(server, &["--servers", "5"]);
+        }
         cluster.server(5).wait_for_remark("connected to server 4");
         cluster.leave(1);
         let error = error_of(&cluster, &[&["1", "--servers", "5"], data].concat(), 4);
@@ -92,7 +104,9 @@ fn gossip_keeps_its_data() {
 #[test]
 fn a_forgotten_option_never_advises_replacing_the_cluster_of_five() {
     let mut cluster = Cluster::planned(Plan::by_port("raft"));
-    (1..=2).for_each(|server| cluster.start_with(server, &["--servers", "5"]));
+    for server in 1..=2 {
+        cluster.start_with(server, &["--servers", "5"]);
+    }
     cluster.server(1).wait_for_remark("connected to server 2");
     let error = error_of(&cluster, &["4"], 2);
     assert!(!error.contains("mv "), "{error}");

@@ -21,7 +21,7 @@ fn delayed() -> Otherwise {
     }
 }
 
-/// The mistakes about the cluster.
+/// The errors about the cluster.
 fn foreign() -> [Otherwise; 3] {
     let right = Plan::of("raft");
     [

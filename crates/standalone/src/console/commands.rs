@@ -41,9 +41,9 @@ pub enum ConsoleCommand {
     Show(ShownState),
     /// Cuts the links to these nodes, in both directions.
     Cut(BTreeSet<NodeName>),
-    /// Mends the links to these nodes, in both directions.
+    /// Restores the links to these nodes, in both directions.
     Mend(BTreeSet<NodeName>),
-    /// Mends the links to all other nodes except some servers, and prints which are connected.
+    /// Restores the links to all other nodes except some servers, and prints which are connected.
     Connect {
         /// The servers whose links stay as they are.
         but: BTreeSet<NodeName>,

@@ -165,7 +165,7 @@ impl<S: ProtocolUnderTest<Server: 'static>> Schedule<'_, S> {
         for _ in 0..messages {
             let Some((from, to, bytes)) = self.in_transit.pop_front() else { break };
             let is_lost = self.isolated.is_some_and(|cut| [from, to].contains(&cut)) || self.rng.one_in(loses_one_in);
-            if let Some(shell) = self.servers[to].shell.as_ref().filter(|_| !is_lost) {
+            if !is_lost && let Some(shell) = &self.servers[to].shell {
                 let payload = shell.machine.decode_peer(&bytes).unwrap();
                 self.give(to, AnyInput::Message { from: server_name(from), payload: &payload });
             }
