@@ -90,23 +90,19 @@ impl Checkpointer {
     ) -> Result<(Self, Box<dyn AnyMachine>, Log), RecoveryError> {
         let file = CheckpointFile::new(options.path.clone(), log.owner.clone());
         // A log without records is new or was emptied, so any checkpoint is left over from another one.
-        let (mut restored, mut is_unusable, is_empty) = (None, false, !log.has_records());
-        if !is_empty {
-            match Recovery::from_checkpoint(&file, &mut log, &options, &create)? {
-                Ok(recovery) => restored = recovery,
-                Err(problem) => {
-                    (options.on_error)(CheckpointError { path: options.path.clone(), problem });
-                    is_unusable = true;
-                }
-            }
-        }
-        let Recovery { machine, archive, due_at } = match restored {
-            Some(recovery) => recovery,
-            None => {
-                log.rewind();
-                let mut recovery = Recovery::new(create(), &log, &options);
-                recovery.replay(&mut log, options.on_record.take())?;
-                recovery
+        let is_empty = !log.has_records();
+        let attempt = if is_empty {
+            RestoreAttempt::Skipped
+        } else {
+            Recovery::from_checkpoint(&file, &mut log, &options, &create)?
+        };
+        let is_unusable = matches!(attempt, RestoreAttempt::Unusable(_));
+        let Recovery { machine, archive, due_at } = match attempt {
+            RestoreAttempt::Restored(recovery) => recovery,
+            RestoreAttempt::Skipped => Recovery::from_whole_log(create(), &mut log, &mut options)?,
+            RestoreAttempt::Unusable(problem) => {
+                (options.on_error)(CheckpointError { path: options.path.clone(), problem });
+                Recovery::from_whole_log(create(), &mut log, &mut options)?
             }
         };
         let (log, _torn_write) = log.finish()?;
@@ -151,7 +147,16 @@ fn standalone(machine: &mut dyn AnyMachine) -> &mut dyn StandaloneMachine {
     machine.as_standalone().expect("all built-in servers can run standalone")
 }
 
-/// One attempt to recover a machine.
+/// What came of the attempt to start from a checkpoint.
+enum RestoreAttempt {
+    Restored(Recovery),
+    /// There is no checkpoint, or all records are wanted.
+    Skipped,
+    /// A recovery from the whole log may not have this problem.
+    Unusable(CheckpointProblem),
+}
+
+/// A machine that is being recovered.
 struct Recovery {
     machine: Box<dyn AnyMachine>,
     archive: Rc<LogArchive>,
@@ -164,45 +169,52 @@ impl Recovery {
         Self { machine, archive, due_at: options.interval_bytes }
     }
 
-    /// Recovers from the checkpoint, unless there is none or all records are wanted. The inner error is one that a recovery
-    /// from the whole log may not have.
+    fn from_whole_log(
+        machine: Box<dyn AnyMachine>,
+        log: &mut LogRecovery,
+        options: &mut CheckpointOptions,
+    ) -> Result<Self, RecoveryError> {
+        log.rewind();
+        let mut recovery = Self::new(machine, log, options);
+        recovery.replay(log, options.on_record.take())?;
+        Ok(recovery)
+    }
+
     fn from_checkpoint(
         file: &CheckpointFile,
         log: &mut LogRecovery,
         options: &CheckpointOptions,
         create: impl Fn() -> Box<dyn AnyMachine>,
-    ) -> Result<Result<Option<Self>, CheckpointProblem>, LogError> {
+    ) -> Result<RestoreAttempt, LogError> {
         let checkpoint = match file.read() {
             Ok(Some(checkpoint)) => checkpoint,
-            Ok(None) => return Ok(Ok(None)),
-            Err(problem) => return Ok(Err(problem)),
+            Ok(None) => return Ok(RestoreAttempt::Skipped),
+            Err(problem) => return Ok(RestoreAttempt::Unusable(problem)),
         };
         if checkpoint.owner != log.owner || !log.skip_to(checkpoint.end)? {
-            return Ok(Err(CheckpointProblem::OtherLog));
+            return Ok(RestoreAttempt::Unusable(CheckpointProblem::OtherLog));
         }
         if options.on_record.is_some() {
-            return Ok(Ok(None));
+            return Ok(RestoreAttempt::Skipped);
         }
-        Ok(Self::new(create(), log, options).restore(checkpoint, log)?.map(Some))
+        Self::new(create(), log, options).restore(checkpoint, log)
     }
 
     /// Gives the machine a checkpoint, and the records after it.
-    fn restore(
-        mut self,
-        checkpoint: Checkpoint,
-        log: &mut LogRecovery,
-    ) -> Result<Result<Self, CheckpointProblem>, LogError> {
+    fn restore(mut self, checkpoint: Checkpoint, log: &mut LogRecovery) -> Result<RestoreAttempt, LogError> {
         if let Err(why) = standalone(&mut *self.machine).restore(checkpoint.state()) {
-            return Ok(Err(CheckpointProblem::Refused(why)));
+            return Ok(RestoreAttempt::Unusable(CheckpointProblem::Refused(why)));
         }
         self.due_at = next_due(checkpoint.end, checkpoint.size(), self.due_at);
         self.archive.restore(checkpoint.into_marks());
         self.archive.advance(standalone(&mut *self.machine), log.end().offset);
         match self.replay(log, None) {
-            Ok(()) => Ok(Ok(self)),
+            Ok(()) => Ok(RestoreAttempt::Restored(self)),
             Err(RecoveryError::Log(error)) => Err(error),
             // A server that started without this checkpoint knew fewer blocks to be decided, and may have rewritten some.
-            Err(RecoveryError::Record(Violation(why))) => Ok(Err(CheckpointProblem::NotContinued(why))),
+            Err(RecoveryError::Record(Violation(why))) => {
+                Ok(RestoreAttempt::Unusable(CheckpointProblem::NotContinued(why)))
+            }
         }
     }
 
