@@ -183,6 +183,16 @@ fn a_missing_sync_of_the_log_or_of_the_checkpoint_is_found() {
     }
 }
 
+/// A killed server may have left a frame unsynced. With a second one after it, a power failure could leave a gap.
+#[needs(cc, ptrace)]
+#[test]
+fn a_server_syncs_its_log_before_it_appends_to_it() {
+    let output = golden(&run_example("crashes.txt", &["show", "--syscalls", "--type", "fdatasync,pwrite64"], None));
+    let (_, restart) = output.split_once("s1 restarted").unwrap_or_else(|| panic!("{output}"));
+    let first = restart.lines().find(|line| line.contains("/store/log>"));
+    assert!(first.is_some_and(|line| line.contains("fdatasync(")), "{restart}");
+}
+
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]

@@ -60,11 +60,14 @@ impl SyncedLogFile {
     /// Opens the file `name` in `folder`, and creates it if it does not exist.
     ///
     /// # Errors
-    /// The file cannot be created, opened or read.
+    /// The file cannot be created, opened, synced or read.
     pub fn open(folder: Rc<LockedFolder>, name: &str) -> Result<Self, FolderError> {
         let path = folder.path().join(name);
         let file = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = file.map_err(FolderError::while_trying("open", &path))?;
+        // A killed server may have left a frame without its sync. It is about to be read as durable, and with a second
+        // such frame after it, a loss of power could leave a gap.
+        file.sync_data().map_err(FolderError::while_trying("sync", &path))?;
         // The file may be new: its name must survive a loss of power, too.
         folder.sync()?;
         let look = || Ok((file.metadata()?.len(), read_preamble(&file)?));
