@@ -1,4 +1,4 @@
-//! Sets the programs' version, and links them at fixed addresses.
+//! Sets the programs' version, says whether they have a supervisor, and links them at fixed addresses.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,6 +9,11 @@ const COMMIT_DIGITS: usize = 8;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rustc-check-cfg=cfg(has_supervisor)");
+    let target = ["CARGO_CFG_TARGET_OS", "CARGO_CFG_TARGET_ARCH"].map(|name| env::var(name).unwrap_or_default());
+    if matches!(target.each_ref().map(String::as_str), ["linux", "x86_64" | "aarch64"]) {
+        println!("cargo::rustc-cfg=has_supervisor");
+    }
     if env::var_os("CARGO_FEATURE_PROGRAMS").is_none() {
         return;
     }

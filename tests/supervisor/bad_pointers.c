@@ -26,7 +26,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PAGE = 4096, INPUTS = 5, OUTPUTS = 6 };
+#define PAGE getpagesize()
+enum { INPUTS = 5, OUTPUTS = 6 };
 static char *pages, *pointers[OUTPUTS];
 
 static void print_outcome(long result) { printf(" %s", result < 0 ? strerrorname_np(errno) : "ok"); }
@@ -72,7 +73,9 @@ static void clocks(void) {
   struct timezone by_syscall = {1, 1}, by_vdso = {2, 2};
   syscall(SYS_gettimeofday, NULL, &by_syscall), gettimeofday(&(struct timeval){0}, &by_vdso);
   printf("the vDSO has the same time zone: %d\n", !memcmp(&by_syscall, &by_vdso, sizeof by_vdso));
+#ifdef __x86_64__
   OUT("time", time, bad);
+#endif
   OUT("times", times, bad);
   OUT("getrusage", getrusage, RUSAGE_SELF, bad);
   OUT("sysinfo", sysinfo, bad);
@@ -140,22 +143,30 @@ static void polling(void) {
   TRY("readv", 0, INPUTS, read_pipe(SYS_readv, bad));
   TRY("read of an empty pipe", 3, 4, syscall(SYS_read, empty[0], bad, 8L));
   IN("readv of an empty pipe", readv, empty[0], bad, 1L);
+#ifdef __x86_64__
   OUT("poll one", poll, bad, 1L, 1);
+#endif
   // Only `revents` is in the writable page.
   char *two = mmap(NULL, 2 * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   memcpy(two + PAGE - 4, &(struct pollfd){empty[0], POLLIN, 0}, sizeof(struct pollfd));
   mprotect(two, PAGE, PROT_READ);
+#ifdef __x86_64__
   ONCE("poll with a read-only fd field", syscall(SYS_poll, two + PAGE - 4, 1L, 1));
   OUT("poll two", poll, bad, 2L, 1);
+#endif
   OUT("ppoll fds", ppoll, bad, 1L, &(struct timespec){0, 1000}, NULL, 8L);
   TIMEOUT("ppoll timeout", ppoll, NULL, 0L, bad, NULL, 8L);
   IN("ppoll sigmask", ppoll, NULL, 0L, &(struct timespec){0, 1000}, bad, 8L);
+#ifdef __x86_64__
   OUT("select set", select, 8, bad, NULL, NULL, &(struct timeval){0, 1000});
   TRY("select timeout", 1, OUTPUTS, syscall(SYS_select, 0, NULL, NULL, NULL, bad));
+#endif
   TRY("pselect6 timeout", 1, OUTPUTS, syscall(SYS_pselect6, 0, NULL, NULL, NULL, bad, NULL));
   IN("pselect6 sigmask", pselect6, 0, NULL, NULL, NULL, &(struct timespec){0, 1000}, bad);
+#ifdef __x86_64__
   OUT("epoll_wait", epoll_wait, epoll, bad, 1, 1);
   OUT("epoll_wait without events", epoll_wait, idle_epoll, bad, 1, 1);
+#endif
   IN("epoll_pwait sigmask", epoll_pwait, idle_epoll, buffer, 1, 1, bad, 8L);
 }
 
@@ -205,9 +216,13 @@ static void files(void) {
   OUT("getrandom", getrandom, bad, 16L, 0);
   TRY("getrandom of nothing", 0, 3, syscall(SYS_getrandom, bad, 0L, 0));
   OUT("read of /dev/urandom", read, urandom, bad, 16L);
+#ifdef __x86_64__
   IN("open", open, bad, O_RDONLY);
+#endif
   IN("openat", openat, AT_FDCWD, bad, O_RDONLY);
+#ifdef __x86_64__
   IN("stat path", stat, bad, buffer);
+#endif
   OUT("newfstatat result", newfstatat, AT_FDCWD, "/proc/self/stat", bad, 0);
   OUT("getdents64", getdents64, open("/proc", O_RDONLY | O_DIRECTORY), bad, 256L);
 }

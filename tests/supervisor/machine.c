@@ -1,7 +1,9 @@
 // Prints facts about the machine of a node. The argument selects them; see `main`.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
+#ifdef __x86_64__
 #include <cpuid.h>
+#endif
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -161,9 +163,11 @@ int main(int count, char **arguments) {
     if (!strcmp(command, "timerfd")) wait_for_a_change_of_date(path);
     if (!strcmp(command, "unknown"))
         for (int i = 0; i < 3; i++) puts(syscall(999) < 0 ? strerrorname_np(errno) : "known");
+#ifdef __x86_64__
     if (!strcmp(command, "rdrand")) {
         unsigned eax, ebx, ecx, edx;
         __cpuid(1, eax, ebx, ecx, edx);
         printf("RDRAND: %d\n", !!(ecx & bit_RDRND));
     }
+#endif
 }

@@ -110,6 +110,7 @@ fn an_unknown_syscall_fails_and_warns_once() {
     assert_eq!(log, "warning: splitbrain does not know syscall 999, which fails with ENOSYS\n");
 }
 
+#[cfg(target_arch = "x86_64")]
 #[needs(cc, ptrace)]
 #[test]
 fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {

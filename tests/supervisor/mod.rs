@@ -1,80 +1,80 @@
 //! Tests of unmodified programs in virtual time.
 
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod adapters;
 mod addressed_servers;
 mod any_program;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod assertions;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod autobind;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod batches;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod bug_examples;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod clocks;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod clusters;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod compiled_programs;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod consoles;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod debug_line;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod debugger;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod disk_examples;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod disk_model;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod disks;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod host_independence;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod hosts;
 mod inherited;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod localhost;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod machine;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod missed_checks;
 mod named_services;
 mod names;
 mod node_commands;
 mod program_ends;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod progress;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod reruns;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod run_lines;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod sanitizers;
 mod setup;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod socket_buffers;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod socket_sequences;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod sockets;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod spin;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod stacks;
 mod stalls;
 mod stream_faults;
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(has_supervisor, target_arch = "x86_64"))]
 mod syscall_buffer;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod syscall_log;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod syscall_loops;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod variables;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod waits;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 mod wrong_programs;

@@ -14,7 +14,7 @@ pub fn master_on(host: &str, directory: &Path) -> Command {
 }
 
 /// The launcher `restrict HOST COMMAND...`, which is built from `restrict.c`. A test that uses it needs `cc`, and
-/// `ptrace` for x86-64 Linux.
+/// `ptrace` for Linux.
 pub static RESTRICT: LazyLock<PathBuf> = LazyLock::new(|| {
     let launcher = Path::new(env!("CARGO_TARGET_TMPDIR")).join("restrict");
     // Under nextest, several processes build it at once.

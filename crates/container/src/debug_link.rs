@@ -125,9 +125,13 @@ pub struct StoppedThread {
     pub id: i32,
     /// Its name, and what it waits for.
     pub description: String,
-    /// Its `user_regs_struct`.
-    pub registers: [u64; 27],
-    /// Its `user_fpregs_struct`.
+    /// The address of its next instruction.
+    pub pc: u64,
+    /// Its registers as gdb expects them. `None` stands for a byte that is unavailable.
+    pub gdb_packet: Vec<Option<u8>>,
+    /// Its general-purpose registers, as a core file has them.
+    pub registers: Vec<u64>,
+    /// Likewise its floating-point registers.
     #[serde(with = "serde_bytes")]
     pub float_registers: Vec<u8>,
 }

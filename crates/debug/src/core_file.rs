@@ -1,4 +1,4 @@
-//! Writes an ELF core file for x86-64, as core(5) describes it.
+//! Writes an ELF core file, as core(5) describes it.
 //!
 //! Threads have their virtual ids. The memory of the process has those too, and by them gdb, Delve and pystack find the
 //! pthread, goroutine or interpreter state of each thread. The kernel's own core files have the host's ids.
@@ -9,10 +9,12 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use splitbrain_container::debug_link::{DebugStopCause, ProcessFault, StoppedThread};
+use splitbrain_sys::arch::ELF_MACHINE;
 
 use crate::debuggee::Debuggee;
 use crate::mapped_files::{ExportedCode, MemoryRegion, regions};
 
+/// The unit of holes and of file offsets in the core file. It divides every page size.
 const PAGE_BYTES: u64 = 4_096;
 /// How much memory is examined at a time.
 const CHUNK_BYTES: u64 = 1_024 * PAGE_BYTES;
@@ -80,20 +82,20 @@ fn copy_region(
 fn has_pages(pagemap: &File, address: u64, length: u64) -> io::Result<bool> {
     /// In the last of the 8 bytes for each page.
     const PRESENT_OR_SWAPPED: u8 = 0xc0;
-    let mut entries = vec![0; (length / PAGE_BYTES * 8) as usize];
-    pagemap.read_exact_at(&mut entries, address / PAGE_BYTES * 8)?;
+    let page_bytes = rustix::param::page_size() as u64;
+    let mut entries = vec![0; (length / page_bytes * 8) as usize];
+    pagemap.read_exact_at(&mut entries, address / page_bytes * 8)?;
     Ok(entries.chunks(8).any(|entry| entry[7] & PRESENT_OR_SWAPPED != 0))
 }
 
 fn elf_header(segments: u16) -> Vec<u8> {
     const ET_CORE: u16 = 4;
-    const EM_X86_64: u16 = 62;
     structure(
         ELF_HEADER_BYTES.into(),
         &[
             (0, b"\x7fELF\x02\x01\x01"),               // e_ident: 64 bits, little-endian
             (16, &ET_CORE.to_le_bytes()),              // e_type
-            (18, &EM_X86_64.to_le_bytes()),            // e_machine
+            (18, &ELF_MACHINE.to_le_bytes()),          // e_machine
             (20, &[1]),                                // e_version
             (32, &ELF_HEADER_BYTES.to_le_bytes()),     // e_phoff
             (52, &ELF_HEADER_BYTES.to_le_bytes()),     // e_ehsize
@@ -144,14 +146,16 @@ fn prpsinfo(debuggee: &Debuggee, code: &ExportedCode) -> Vec<u8> {
 }
 
 fn prstatus(thread: &StoppedThread, signal: i32) -> Vec<u8> {
+    const PR_REG: usize = 112;
+    let end = PR_REG + size_of_val(&thread.registers[..]);
     structure(
-        336,
+        end + 8,
         &[
-            (0, &signal.to_le_bytes()),                              // pr_info
-            (12, &signal.to_le_bytes()),                             // pr_cursig
-            (32, &thread.id.to_le_bytes()),                          // pr_pid
-            (112, &thread.registers.map(u64::to_le_bytes).concat()), // pr_reg
-            (328, &[1]),                                             // pr_fpvalid
+            (0, &signal.to_le_bytes()),     // pr_info
+            (12, &signal.to_le_bytes()),    // pr_cursig
+            (32, &thread.id.to_le_bytes()), // pr_pid
+            (PR_REG, &Vec::from_iter(thread.registers.iter().flat_map(|it| it.to_le_bytes()))),
+            (end, &[1]), // pr_fpvalid
         ],
     )
 }

@@ -12,6 +12,7 @@ use std::{env, fs, io};
 use rustix::process::geteuid;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::base::log_target::PROCESSES;
+use splitbrain_sys::arch;
 
 use crate::platform::platform;
 
@@ -39,8 +40,8 @@ pub enum HostFeature {
     FixedAddresses,
     /// Hardware breakpoints can be set.
     Breakpoints,
-    /// The CPU can trap `cpuid`.
-    CpuidFaulting,
+    /// The instructions that reveal the host can be trapped, as far as that depends on the host.
+    InstructionTraps,
     /// A node can have private directories in a mount namespace.
     Mounts,
     /// Such a node can also have a user namespace.
@@ -59,7 +60,7 @@ impl HostFeature {
         Self::Ptrace,
         Self::FixedAddresses,
         Self::Breakpoints,
-        Self::CpuidFaulting,
+        Self::InstructionTraps,
         Self::Mounts,
         Self::UserNamespaces,
         Self::NetworkDevices,
@@ -110,7 +111,7 @@ impl HostFeature {
             Self::Ptrace => "virtual time for any program",
             Self::FixedAddresses => "the same memory addresses in every run",
             Self::Breakpoints => "repeatable spin loops",
-            Self::CpuidFaulting => "hiding the CPU's random number generator",
+            Self::InstructionTraps => arch::TRAPS_PURPOSE,
             Self::Mounts => "private directories for each node",
             Self::UserNamespaces => "the `run` option `user`",
             Self::NetworkDevices => "programs with sockets in real time",
@@ -132,7 +133,7 @@ impl HostFeature {
             Self::Ptrace => "only lockstep programs, and Maelstrom programs in Python or Node.js, run in virtual time",
             Self::FixedAddresses => "a program whose behavior depends on memory addresses may not repeat",
             Self::Breakpoints => "a program that waits in a loop without a syscall may not repeat",
-            Self::CpuidFaulting => "a program that uses `rdrand` or `rdseed` may not repeat",
+            Self::InstructionTraps => arch::TRAPS_CONSEQUENCE,
             Self::Mounts | Self::UserNamespaces => "this needs ptrace",
             Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
             Self::Sandbox => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
@@ -151,7 +152,9 @@ impl HostFeature {
         const UNCONFINED: &str = "in a container, use `docker run --security-opt seccomp=unconfined`";
         let sysctl = |setting, value| format!("`sudo sysctl -w {setting}={value}` allows it until the next reboot");
         match self {
-            Self::Ptrace | Self::Breakpoints if !cfg!(target_arch = "x86_64") => "use Linux on x86-64".to_owned(),
+            Self::Ptrace | Self::Breakpoints if !arch::HAS_SUPERVISOR => {
+                format!("use Linux on {}", arch::SUPERVISED_ARCHITECTURES)
+            }
             Self::Ptrace if host.ptrace_scope == 2 => sysctl(PTRACE_SCOPE, 1),
             Self::Ptrace if host.ptrace_scope > 2 => format!("set {PTRACE_SCOPE} to 1 in /etc/sysctl.d, and reboot"),
             Self::Ptrace => "run outside of debuggers and CPU emulators, and in a container use `docker run --cap-add \
@@ -159,7 +162,7 @@ impl HostFeature {
                 .to_owned(),
             Self::FixedAddresses => UNCONFINED.to_owned(),
             Self::Breakpoints => "use a host that allows ptrace and has debug registers".to_owned(),
-            Self::CpuidFaulting => "use a CPU with the flag `cpuid_fault` in /proc/cpuinfo".to_owned(),
+            Self::InstructionTraps => arch::TRAPS_REMEDY.to_owned(),
             Self::ExecutableTmp => "set TMPDIR to a directory that is not mounted with `noexec`".to_owned(),
             _ if host.is_confined => "in a container, use `docker run --privileged`".to_owned(),
             _ if host.restricts_namespaces => sysctl(APPARMOR_RESTRICTION, 0),
@@ -186,11 +189,8 @@ pub fn needs_linux(attempt: &str) -> SystemError {
 }
 
 fn use_linux() -> String {
-    let limit = if cfg!(target_arch = "x86_64") { "" } else { "; the supervisor also needs an x86-64 machine" };
-    format!(
-        "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see \
-         `master help manual installation`{limit})"
-    )
+    "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master help manual installation`)"
+        .to_owned()
 }
 
 /// What tells which remedy fits.

@@ -1,14 +1,17 @@
-//! The structs that syscalls exchange with user space on x86-64, under the kernel's names.
+//! The structs that syscalls exchange with user space, under the kernel's names.
 //!
 //! They are encoded field by field, so padding is spelled out and no unsafe code is needed. Of a
-//! union, only the member that the supervisor uses is declared.
+//! union, only the member that the supervisor uses is declared. Those that depend on the architecture are in `arch/`.
 
 use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 
 /// An address in the memory of a tracee.
 pub(crate) type Address = u64;
 pub const NULL: Address = 0;
-pub const PAGE_BYTES: u64 = 4_096;
+/// Every page size is a multiple of this, so no such aligned range is partly mapped. See [`page_bytes`].
+pub const MIN_PAGE_BYTES: u64 = 4_096;
+/// The block size of a node's file systems.
+pub const FILE_BLOCK_BYTES: u64 = 4_096;
 /// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
 pub const UIO_MAXIOV: u64 = 1_024;
 pub const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
@@ -16,6 +19,11 @@ pub const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
 pub const MAX_SOCKADDR_BYTES: u64 = 128;
 /// The bits of a socket's type that are not flags.
 pub const SOCK_TYPE_MASK: i32 = 0xf;
+
+/// Returns the page size of this host.
+pub fn page_bytes() -> u64 {
+    rustix::param::page_size() as u64
+}
 
 /// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
 pub trait Plain: Copy {
@@ -275,25 +283,6 @@ plain_structs! {
         pub end_padding: u32,
     }
 
-    /// `struct stat`.
-    pub struct Stat {
-        pub st_dev: u64,
-        pub st_ino: u64,
-        pub st_nlink: u64,
-        pub st_mode: u32,
-        pub st_uid: u32,
-        pub st_gid: u32,
-        pub padding: u32,
-        pub st_rdev: u64,
-        pub st_size: u64,
-        pub st_blksize: u64,
-        pub st_blocks: u64,
-        pub st_atim: Timespec,
-        pub st_mtim: Timespec,
-        pub st_ctim: Timespec,
-        pub unused: [u64; 3],
-    }
-
     /// `struct statx`. A `statx_timestamp` has the bytes of a `timespec`.
     pub struct Statx {
         pub stx_mask: u32,
@@ -447,7 +436,7 @@ mod tests {
         assert_layout!(Mmsghdr, libc::mmsghdr: msg_len);
         assert_layout!(Sembuf, libc::sembuf: sem_flg);
         assert_layout!(Flock, libc::flock: l_start, l_pid);
-        assert_layout!(Stat, libc::stat: st_nlink, st_mode, st_gid, st_rdev, st_blocks);
+        assert_layout!(crate::arch::Stat, libc::stat: st_nlink, st_mode, st_gid, st_rdev, st_size, st_blksize, st_blocks);
         assert_layout!(Statx, libc::statx: stx_mode, stx_ino, stx_atime, stx_btime, stx_mtime, stx_mnt_id);
         assert_layout!(Statfs, libc::statfs: f_files, f_namelen, f_frsize);
         assert_layout!(Iocb, libc::iocb: aio_lio_opcode, aio_fildes, aio_offset, aio_flags, aio_resfd);

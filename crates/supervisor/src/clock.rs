@@ -31,8 +31,8 @@ pub(crate) struct Clock {
     master_date: NodeDate,
     /// Where this node's share of each microsecond starts.
     node_offset: Nanoseconds,
-    /// The last value of the TSC.
-    tsc: u64,
+    /// The last value of the CPU's counter.
+    counter: u64,
     pub polls: PollCounts,
 }
 
@@ -140,15 +140,15 @@ impl Clock {
         self.date_origin = jump.new_origin;
     }
 
-    /// Returns the next value of the TSC, which runs at 2 GHz and never repeats.
-    pub fn tick_tsc(&mut self) -> u64 {
+    /// Returns the next value of the CPU's counter, which runs at 2 GHz and never repeats.
+    pub fn tick_counter(&mut self) -> u64 {
         self.polls.empty_polls += 1;
-        self.tsc = (self.tsc + 1).max(self.now * 2);
-        self.tsc
+        self.counter = (self.counter + 1).max(self.now * 2);
+        self.counter
     }
 
-    pub fn last_tsc(&self) -> u64 {
-        self.tsc
+    pub fn last_counter(&self) -> u64 {
+        self.counter
     }
 
     /// Returns what the vDSO of a process has to show from now on.
@@ -216,9 +216,9 @@ impl Clock {
         self.polls.blocks += 1;
     }
 
-    /// Forgets the polls and TSC reads of the launcher, which must not affect the program.
+    /// Forgets the polls and counter reads of the launcher, which must not affect the program.
     pub fn reset_counts(&mut self) {
-        (self.polls.empty_polls, self.polls.throttled_reads, self.tsc) = (0, 0, 0);
+        (self.polls.empty_polls, self.polls.throttled_reads, self.counter) = (0, 0, 0);
     }
 }
 
@@ -361,8 +361,8 @@ mod tests {
     }
 
     #[test]
-    fn the_tsc_follows_the_time_and_never_repeats() {
+    fn the_counter_follows_the_time_and_never_repeats() {
         let mut clock = clock_at(MICROSECOND);
-        assert_eq!([clock.tick_tsc(), clock.tick_tsc(), clock.last_tsc()], [2_000, 2_001, 2_001]);
+        assert_eq!([clock.tick_counter(), clock.tick_counter(), clock.last_counter()], [2_000, 2_001, 2_001]);
     }
 }

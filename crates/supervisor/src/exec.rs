@@ -1,5 +1,5 @@
 //! Prepares a process after `execve`, before its first instruction: seeds `AT_RANDOM`, patches the
-//! vDSO, traps `cpuid`, and reserves a scratch area on the stack.
+//! vDSO, traps the instructions that reveal the host, and reserves a scratch area on the stack.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -7,10 +7,12 @@ use std::{fs, io};
 
 use nix::libc;
 use nix::sys::ptrace;
+use rustix::io::Errno;
 
-use crate::abi::{Address, AuxvEntry, NULL, PAGE_BYTES};
+use crate::abi::{Address, AuxvEntry, NULL};
+use crate::arch::{SETUP_SYSCALLS, SYSCALL, entry_code, stack_top, without_random_features};
 use crate::ids::{Pid, Tid};
-use crate::instructions::{SYSCALL, trap_cpuid_and_jump};
+use crate::injection::Injection;
 use crate::maps::mapping_at;
 use crate::memory::AddressSpace;
 use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
@@ -21,7 +23,7 @@ use crate::state::Supervisor;
 use crate::syscall_buffer::state::Patches;
 use crate::thread::Thread;
 use crate::timers::{Target, TimerId};
-use crate::tracing::wait_for;
+use crate::tracing::{is_in_syscall, wait_for};
 use crate::vdso::{VdsoClock, add_to_vdso, patch_vdso};
 use crate::wait::Channel;
 
@@ -31,8 +33,6 @@ const AUXV_ENTRY_BYTES: u64 = size_of::<AuxvEntry>() as u64;
 const AT_RANDOM_BYTES: usize = 16;
 /// Half of what the kernel has mapped below the initial stack.
 const STACK_ALIGNMENT: u64 = 1 << 16;
-/// The end of the stack without address randomization.
-const STACK_TOP: Address = (1 << 47) - PAGE_BYTES;
 /// Room for the gap below a stack, and for the vDSO, which older kernels put just above a stack.
 const STACK_MARGIN: u64 = 4 << 20;
 
@@ -46,6 +46,10 @@ impl Supervisor {
         let leader = Tid::leader_of(pid);
         self.tasks.add_thread(leader, Thread { nice, ..Thread::new(pid, self.tasks[pid].virtual_pid) });
         let memory = AddressSpace::open(pid)?;
+        for (number, args) in SETUP_SYSCALLS {
+            // The kernel may lack the feature. `master doctor` says what follows.
+            let _ = self.inject_at_entry_point(leader, &memory, |thread| thread.syscall(*number, args))?;
+        }
         let scratch = self.prepare_stack(leader, &memory)?;
         let is_go = is_go(format!("/proc/{pid}/exe").as_ref());
         if self.program.pid == Some(pid) {
@@ -83,7 +87,7 @@ impl Supervisor {
     /// strings to which they point. Moving the former down opens a gap that the program never uses.
     /// They move to a round address, so the size of the environment does not show in later addresses.
     fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace) -> io::Result<Address> {
-        let start = Registers::of(tid)?.0.rsp;
+        let start = Registers::of(tid)?.sp();
         let auxv = read_auxv(memory, start);
         // The path of the program is the last string of the stack.
         let top = auxv.iter().find(|(_, entry)| entry.a_type == libc::AT_EXECFN).map_or(start, |(_, path)| path.a_val);
@@ -104,16 +108,21 @@ impl Supervisor {
                     }
                 }
                 libc::AT_EXECFN => self.restore_executed_path(tid.as_pid(), memory, entry.a_val),
-                _ => {}
+                _ => {
+                    if let Some(masked) = without_random_features(entry) {
+                        memory.poke(address, &masked);
+                    }
+                }
             }
-            if entry.a_type == libc::AT_SYSINFO_EHDR {
-                let entry_point = registers.0.rip;
-                registers.0.rip =
-                    add_to_vdso(memory, entry.a_val, &trap_cpuid_and_jump(entry_point)).unwrap_or(entry_point);
+            if entry.a_type == libc::AT_SYSINFO_EHDR
+                && let Some(code) = entry_code(registers.pc())
+                && let Some(address) = add_to_vdso(memory, entry.a_val, &code)
+            {
+                registers = registers.with_pc(address);
             }
         }
-        registers.0.rsp = moved_stack_start(start + shift);
-        memory.poke_bytes(registers.0.rsp, &memory.peek_bytes(start, (end - start) as usize));
+        let registers = registers.with_sp(moved_stack_start(start + shift));
+        memory.poke_bytes(registers.sp(), &memory.peek_bytes(start, (end - start) as usize));
         registers.store(tid)?;
         Ok(scratch)
     }
@@ -121,28 +130,42 @@ impl Supervisor {
     /// If the kernel has put the stack at a random address, maps another one where it would otherwise be, because glibc
     /// derives the names of temporary files from a stack address. Returns the distance between the two.
     fn map_fixed_stack(&mut self, tid: Tid, memory: &AddressSpace, used: Range<Address>) -> io::Result<u64> {
-        let shift = STACK_TOP.saturating_sub(used.end);
+        let top = stack_top(used.end);
+        let shift = top.saturating_sub(used.end);
         let [max_bytes, _] = self.tasks.process_of(tid).limits.0[libc::RLIMIT_STACK as usize];
         if shift < max_bytes.saturating_add(STACK_MARGIN) {
             return Ok(0);
         }
-        // A syscall can be injected only at the exit of `execve`.
-        ptrace::syscall(tid.as_pid(), None)?;
-        wait_for(Some(tid))?;
-        let registers = Registers::of(tid)?.returning(0);
-        registers.store(tid)?;
-        let (entry_point, bottom) = (registers.0.rip, moved_stack_start(used.start + shift) - STACK_ALIGNMENT);
-        let code = memory.peek_bytes(entry_point, SYSCALL.len());
-        memory.poke_bytes(entry_point, &SYSCALL);
-        self.tasks[tid].last_syscall_address = entry_point;
+        let bottom = moved_stack_start(used.start + shift) - STACK_ALIGNMENT;
         let is_executable = mapping_at(tid.as_pid(), used.start).is_some_and(|stack| stack.access.contains('x'));
         let access = libc::PROT_READ | libc::PROT_WRITE | if is_executable { libc::PROT_EXEC } else { 0 };
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_GROWSDOWN | libc::MAP_FIXED_NOREPLACE;
-        let args = [bottom, STACK_TOP - bottom, access as u64, flags as u64, u64::MAX];
-        let mapped = self.inject(tid).and_then(|mut thread| thread.syscall(libc::SYS_mmap, &args));
-        self.tasks[tid].last_syscall_address = NULL;
-        memory.poke_bytes(entry_point, &code);
+        let args = [bottom, top - bottom, access as u64, flags as u64, u64::MAX];
+        let mapped = self.inject_at_entry_point(tid, memory, |thread| thread.syscall(libc::SYS_mmap, &args))?;
         Ok(if mapped == Ok(bottom) { shift } else { 0 })
+    }
+
+    /// Makes a new program execute a syscall, although it has no instruction for that yet.
+    fn inject_at_entry_point(
+        &mut self,
+        tid: Tid,
+        memory: &AddressSpace,
+        syscall: impl FnOnce(&mut Injection<'_>) -> Result<u64, Errno>,
+    ) -> io::Result<Result<u64, Errno>> {
+        // A syscall can be injected only at the exit of `execve`.
+        if is_in_syscall(tid) {
+            ptrace::syscall(tid.as_pid(), None)?;
+            wait_for(Some(tid))?;
+        }
+        let registers = Registers::of(tid)?.returning(0);
+        registers.store(tid)?;
+        let code = memory.peek_bytes(registers.pc(), SYSCALL.len());
+        memory.poke_bytes(registers.pc(), &SYSCALL);
+        self.tasks[tid].last_syscall_address = registers.pc();
+        let result = self.inject(tid).and_then(|mut thread| syscall(&mut thread));
+        self.tasks[tid].last_syscall_address = NULL;
+        memory.poke_bytes(registers.pc(), &code);
+        Ok(result)
     }
 }
 

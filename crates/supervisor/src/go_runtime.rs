@@ -3,10 +3,9 @@
 use std::io;
 
 use nix::libc;
-use rustix::io::Errno;
 
 use crate::ids::Tid;
-use crate::registers::{Registers, failure};
+use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::wait::{Wait, WaitReason};
 
@@ -21,8 +20,11 @@ pub fn is_netpoll(syscall: &Registers) -> bool {
 /// Makes the filter stop the syscall that a thread is entering, if that is the network poller.
 pub fn mark_netpoll(tid: Tid) -> io::Result<()> {
     let syscall = Registers::of(tid)?;
-    let is_entry = syscall.result() == failure(Errno::NOSYS);
-    Ok(if is_entry && is_netpoll(&syscall) { syscall.with_trap_mark().store(tid) } else { Ok(()) }?)
+    Ok(if syscall.is_at_syscall_entry() && is_netpoll(&syscall) {
+        syscall.with_trap_mark().store(tid)
+    } else {
+        Ok(())
+    }?)
 }
 
 impl Supervisor {
@@ -65,7 +67,7 @@ fn is_parked_by_go(wait: &Wait, sysmon_sleep: &Wait) -> bool {
     /// The runtime's `futex` and `usleep` are in one small assembly file.
     const MAX_CODE_DISTANCE: u64 = 4_096;
     match wait.syscall.number() {
-        libc::SYS_futex => wait.syscall.0.rip.abs_diff(sysmon_sleep.syscall.0.rip) < MAX_CODE_DISTANCE,
+        libc::SYS_futex => wait.syscall.pc().abs_diff(sysmon_sleep.syscall.pc()) < MAX_CODE_DISTANCE,
         _ => is_netpoll(&wait.syscall),
     }
 }

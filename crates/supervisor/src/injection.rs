@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask, stop_thread};
 
 use crate::abi::{Address, NULL};
+use crate::arch::KEEPS_FIRST_ARG;
 use crate::ids::{Pid, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -30,7 +31,7 @@ pub struct Injection<'a> {
     threads: &'a [Tid],
     pid: Pid,
     tid: Tid,
-    /// The address of a `syscall` instruction.
+    /// The address of a syscall instruction.
     instruction: Address,
     saved_registers: Registers,
     saved_mask: u64,
@@ -47,7 +48,7 @@ impl Supervisor {
         let code = ptrace::getsiginfo(tid.as_pid()).or(Err(Errno::SRCH))?.si_code;
         let saved_registers = Registers::of(tid).or(Err(Errno::SRCH))?;
         let instruction = match saved_registers.number() {
-            0.. => saved_registers.rewound().0.rip,
+            0.. => saved_registers.syscall_address(),
             _ => thread.last_syscall_address,
         };
         if ![ENTRY_CODE, EXIT_CODE].contains(&code) || instruction == NULL {
@@ -77,7 +78,7 @@ impl Supervisor {
             threads: &[],
             pid,
             tid,
-            instruction: saved_registers.rewound().0.rip,
+            instruction: saved_registers.syscall_address(),
             saved_registers,
             saved_mask: block_signals(tid)?,
             was_at_entry: false,
@@ -106,7 +107,9 @@ impl Injection<'_> {
 
     /// Like the functions below, returns `None` if the thread has been killed.
     fn execute(&mut self, number: i64, args: [u64; 6]) -> Option<i64> {
-        self.go_to_entry()?;
+        // Filters have to see the first argument, and would refuse a `socket` of an unknown family.
+        self.is_at_entry &= KEEPS_FIRST_ARG;
+        self.go_to_entry(args)?;
         self.saved_registers.replaced_by(number, args).store(self.tid).ok()?;
         ptrace::syscall(self.tid.as_pid(), None).ok()?;
         self.is_at_entry = false;
@@ -115,9 +118,13 @@ impl Injection<'_> {
     }
 
     /// Stops the thread at a `getpid`. The filter always traps that, and any other syscall can replace it.
-    fn go_to_entry(&mut self) -> Option<()> {
+    fn go_to_entry(&mut self, args: [u64; 6]) -> Option<()> {
         while !self.is_at_entry {
-            self.saved_registers.about_to_call(libc::SYS_getpid, self.instruction).store(self.tid).ok()?;
+            self.saved_registers
+                .with_args(args)
+                .about_to_call(libc::SYS_getpid, self.instruction)
+                .store(self.tid)
+                .ok()?;
             ptrace::cont(self.tid.as_pid(), None).ok()?;
             match self.next_stop()? {
                 WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) => self.is_at_entry = true,
@@ -145,7 +152,7 @@ impl Injection<'_> {
 
     fn restore(&mut self) -> Option<()> {
         if self.was_at_entry {
-            self.go_to_entry()?;
+            self.go_to_entry(self.saved_registers.args())?;
         }
         self.saved_registers.store(self.tid).ok()?;
         set_sigmask(self.tid.as_pid(), self.saved_mask).ok()?;

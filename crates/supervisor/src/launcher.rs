@@ -21,8 +21,8 @@ use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_host::diagnostic_log;
 use splitbrain_sys::ForkResult;
 
+use crate::arch::set_inherited_traps;
 use crate::ids::Pid;
-use crate::instructions::trap_rdtsc;
 use crate::machine::limits::Limits;
 use crate::seccomp::install_filter;
 use crate::syscalls::Profile;
@@ -111,6 +111,6 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     if profile.has_network {
         restrict_socket_families_of_tracee()?;
     }
-    trap_rdtsc()?;
+    set_inherited_traps()?;
     install_filter(profile)
 }

@@ -1,5 +1,5 @@
-//! Runs an unmodified Linux program in virtual time, under ptrace. It leaves out CPUs other than
-//! x86-64, and preemption between syscalls except in spin loops and at the breakpoints of `stalls/`.
+//! Runs an unmodified Linux program in virtual time, under ptrace. It leaves out the CPUs that `arch/` lacks, and
+//! preemption between syscalls except in spin loops and at the breakpoints of `stalls/`.
 //!
 //! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
 //! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
@@ -34,28 +34,29 @@
 //! | `diagnostics.rs` | values in the diagnostic log |
 //! | `syscall_log/` | the log of `master show --syscalls` |
 //! | `random.rs` | the node's random bytes |
-//! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
+//! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, the CPU's counter, random numbers in C++ |
 //! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
-//! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `debug_registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
+//! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
+//! | `arch/` | all that depends on the architecture |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
-//! | `breakpoints.rs` | recognizes and hides the `int3` of `spin/` and `stalls/` |
+//! | `breakpoints.rs` | recognizes and hides the breakpoints of `spin/` and `stalls/` |
 //! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
 //! | `sanitizers.rs` | turns off the leak check of AddressSanitizer |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
-#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
 mod abi;
 mod action;
+mod arch;
 mod assertions;
 mod breakpoints;
 mod clock;
 mod code;
 mod cpu_time;
-mod debug_registers;
 mod debugger;
 mod descriptors;
 mod diagnostics;
@@ -114,7 +115,8 @@ mod vdso;
 mod wait;
 mod watchdog;
 
+pub use arch::probe_instruction_traps;
 pub use launcher::exec_traced;
 pub use lockstep::supervise;
-pub use probes::{probe_breakpoints, probe_cpuid_faulting, probe_ptrace};
+pub use probes::{probe_breakpoints, probe_ptrace};
 pub use syscalls::{Profile as SyscallProfile, syscall_names};

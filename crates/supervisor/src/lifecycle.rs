@@ -10,6 +10,7 @@ use splitbrain_core::base::log_target::SCHEDULER;
 
 use crate::abi::NULL;
 use crate::action::{Resume, SyscallAction};
+use crate::arch::CLONE_CHILD_TID_ARG;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::{Process, real_parent};
 use crate::registers::Registers;
@@ -31,8 +32,8 @@ impl Supervisor {
         let syscall = Registers::of(creator)?;
         self.count_stop(creator, STOP_COST);
         // `fork` and `vfork` have no arguments.
-        let [flags, _, parent_tid, child_tid, ..] =
-            if syscall.number() == libc::SYS_clone { syscall.args() } else { [0; 6] };
+        let args = if syscall.number() == libc::SYS_clone { syscall.args() } else { [0; 6] };
+        let (flags, parent_tid, child_tid) = (args[0], args[2], args[CLONE_CHILD_TID_ARG]);
         let has_flag = |flag: i32| flags & flag as u64 != 0;
         let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
         let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };

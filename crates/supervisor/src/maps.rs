@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, page_bytes};
 use crate::ids::Pid;
 
 /// The name of the file that `syscall_buffer/` maps into a process. Neither the program nor a spin proof sees it.
@@ -84,7 +84,7 @@ fn is_private_page(pid: Pid, address: Address) -> bool {
     const PRESENT: u64 = 1 << 63;
     const FILE_OR_SHARED: u64 = 1 << 61;
     let mut entry = [0; size_of::<u64>()];
-    let offset = address / PAGE_BYTES * entry.len() as u64;
+    let offset = address / page_bytes() * entry.len() as u64;
     let read = File::open(format!("/proc/{pid}/pagemap")).and_then(|file| file.read_exact_at(&mut entry, offset));
     read.is_ok() && u64::from_le_bytes(entry) & (PRESENT | FILE_OR_SHARED) == PRESENT
 }

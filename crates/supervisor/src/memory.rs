@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use crate::abi::{Address, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, UIO_MAXIOV};
 use crate::ids::{Pid, Tid};
 use crate::read_cache;
+use splitbrain_sys::arch::{MAX_USER_SPACE_END, USER_SPACE_END};
 
 /// The memory of a stopped thread, as its syscalls can access it.
 #[derive(Clone, Copy)]
@@ -178,11 +179,9 @@ impl UserMemory<'_> {
 
     /// Checks that a buffer ends within user space, as the `access_ok` of most kernels does.
     pub fn check_user_range(self, address: Address, length: u64) -> Result<(), Errno> {
-        /// With four levels of page tables. With five, a program can ask for mappings above it.
-        const TASK_SIZE_MAX: Address = (1 << 47) - 4_096;
-        const TASK_SIZE_MAX_LA57: Address = (1 << 56) - 4_096;
-        let is_mapped_above = address >= TASK_SIZE_MAX && self.space.peek::<u8>(address).is_some();
-        let limit = if is_mapped_above { TASK_SIZE_MAX_LA57 } else { TASK_SIZE_MAX };
+        // On some hosts, a program can ask for mappings above the usual end.
+        let is_mapped_above = address >= USER_SPACE_END && self.space.peek::<u8>(address).is_some();
+        let limit = if is_mapped_above { MAX_USER_SPACE_END } else { USER_SPACE_END };
         if address.saturating_add(length) > limit { Err(Errno::FAULT) } else { Ok(()) }
     }
 

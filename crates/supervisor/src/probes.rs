@@ -1,12 +1,12 @@
 //! Finds out what the host lets a supervisor do.
 
-use std::{fs, io};
+use std::io;
 
 use splitbrain_core::base::{Draw, NodeKind, NodeName};
 
-use crate::abi::PAGE_BYTES;
+use crate::abi::MIN_PAGE_BYTES;
+use crate::arch::ThreadControl;
 use crate::ids::Tid;
-use crate::spin::probe::set_debug_registers;
 use crate::state::Supervisor;
 
 /// Starts a process under ptrace.
@@ -22,17 +22,9 @@ pub fn probe_ptrace() -> io::Result<()> {
 /// # Errors
 /// The kernel refuses.
 pub fn probe_breakpoints() -> io::Result<()> {
-    set_debug_registers(start_tracee()?, &[PAGE_BYTES], None)
+    ThreadControl::default()
+        .set_breakpoints(start_tracee()?, &[MIN_PAGE_BYTES], None)
         .map_err(|error| io::Error::other(format!("the kernel refused to set a hardware breakpoint: {}", error.desc())))
-}
-
-/// Looks for the CPU's ability to trap `cpuid`.
-///
-/// # Errors
-/// The CPU, or the hypervisor, lacks it.
-pub fn probe_cpuid_faulting() -> io::Result<()> {
-    let can_fault = fs::read_to_string("/proc/cpuinfo")?.split_ascii_whitespace().any(|flag| flag == "cpuid_fault");
-    if can_fault { Ok(()) } else { Err(io::Error::other("this CPU cannot trap `cpuid`")) }
 }
 
 /// Returns a thread that stays stopped until this process exits.

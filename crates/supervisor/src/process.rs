@@ -59,6 +59,8 @@ pub struct Process {
     pidfd: Option<OwnedFd>,
     /// Whether it has created a signalfd, which is readable only when the process itself polls it.
     pub has_signalfd: bool,
+    /// The signals whose last handler has had `SA_RESTART`, if the supervisor has to know.
+    pub restarting_signals: u64,
     pub vdso_clock: VdsoClock,
     pub spin: ProcessSpin,
     pub breakpoints: Breakpoints,
@@ -93,6 +95,7 @@ impl Process {
             started_at,
             pidfd: pidfd.and_then(Result::ok),
             has_signalfd: false,
+            restarting_signals: 0,
             vdso_clock: VdsoClock::default(),
             spin: ProcessSpin::default(),
             breakpoints: Breakpoints::default(),
@@ -110,6 +113,7 @@ impl Process {
         self.command = parent.command;
         self.scratch = parent.scratch;
         self.has_signalfd = parent.has_signalfd;
+        self.restarting_signals = parent.restarting_signals;
         self.vdso_clock = parent.vdso_clock;
         self.is_go = parent.is_go;
         self.has_go_filter = parent.has_go_filter;

@@ -8,7 +8,7 @@
 
 use std::cell::RefCell;
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, MIN_PAGE_BYTES};
 use crate::ids::Tid;
 
 /// The longest read that is cached, and how much is kept on either side of it.
@@ -34,15 +34,15 @@ pub fn read<T>(
     fetch: impl FnOnce(Address, &mut [u8]) -> bool,
     decode: impl FnOnce(&[u8]) -> T,
 ) -> Option<T> {
-    let (offset, length) = (address % PAGE_BYTES, length as u64);
-    if !(1..=REACH_BYTES).contains(&length) || offset + length > PAGE_BYTES {
+    let (offset, length) = (address % MIN_PAGE_BYTES, length as u64);
+    if !(1..=REACH_BYTES).contains(&length) || offset + length > MIN_PAGE_BYTES {
         return None;
     }
     CACHE.with_borrow_mut(|cache| {
         let end = address.wrapping_sub(cache.start).saturating_add(length);
         if cache.tid != Some(tid) || end > cache.bytes.len() as u64 {
             // Another page may have another protection, and reading it could make it resident.
-            let (before, after) = (offset.min(REACH_BYTES), (PAGE_BYTES - offset - length).min(REACH_BYTES));
+            let (before, after) = (offset.min(REACH_BYTES), (MIN_PAGE_BYTES - offset - length).min(REACH_BYTES));
             cache.start = address - before;
             cache.bytes.resize((before + length + after) as usize, 0);
             cache.tid = fetch(cache.start, &mut cache.bytes).then_some(tid);
@@ -63,7 +63,7 @@ mod tests {
     /// Reads from a memory in which all bytes have one value; 0 stands for a fault.
     fn first_byte(tid: i32, address: Address, value: u8) -> Option<u8> {
         let fetch = |start: Address, bytes: &mut [u8]| {
-            assert!(start % PAGE_BYTES + bytes.len() as u64 <= PAGE_BYTES);
+            assert!(start % MIN_PAGE_BYTES + bytes.len() as u64 <= MIN_PAGE_BYTES);
             bytes.fill(value);
             value != 0
         };

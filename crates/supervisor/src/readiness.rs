@@ -11,9 +11,10 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::event::{PollFd, PollFlags, poll};
 
-use crate::abi::{Address, Pollfd, encode_all};
+use crate::abi::{Address, Plain as _, Pollfd, Timespec, encode_all};
 use crate::action::SyscallAction::{PassThrough, Unsupported};
 use crate::action::{Handled, execute, rewrite};
+use crate::arch;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::epolls::marked_id;
 use crate::ids::{Fd, Tid};
@@ -98,21 +99,29 @@ impl Supervisor {
         if let Some(interruption) = interruption() {
             return interruption;
         }
-        if size_of_val(&pollfds[..]) as u64 > VDSO_DATA_OFFSET {
+        if (size_of_val(&pollfds[..]) + size_of::<Timespec>()) as u64 > VDSO_DATA_OFFSET {
             return Ok(Unsupported("a poll of over 500 files in an undumpable process"));
         }
-        let address = self.write_scratch(tid, &encode_all(&pollfds));
-        execute(
-            syscall.replaced_by(libc::SYS_poll, [address, pollfds.len() as u64, 0, 0, 0, 0]),
-            move |supervisor, result| {
-                if result < 0 {
-                    return Ok(PassThrough);
-                }
-                let answers = supervisor.memory(tid).read_array(address, pollfds.len())?;
-                let events = supervisor.combine_events(&interests, known, &answers);
-                finish(supervisor, interests, events)
-            },
-        )
+        let (poll, address) = self.poll_in_place_of(tid, syscall, &pollfds);
+        execute(poll, move |supervisor, result| {
+            if result < 0 {
+                return Ok(PassThrough);
+            }
+            let answers = supervisor.memory(tid).read_array(address, pollfds.len())?;
+            let events = supervisor.combine_events(&interests, known, &answers);
+            finish(supervisor, interests, events)
+        })
+    }
+
+    /// Replaces a syscall by a poll that does not block. Also returns the address of its `pollfd`s.
+    pub fn poll_in_place_of(&self, tid: Tid, syscall: &Registers, pollfds: &[Pollfd]) -> (Registers, Address) {
+        let address = self.write_scratch(tid, &[encode_all(pollfds), Timespec::zeroed().to_bytes()].concat());
+        // A program's own seccomp filter is more likely to allow the older syscall.
+        let (number, timeout) = match arch::has_syscall(arch::SYS_poll) {
+            true => (arch::SYS_poll, 0),
+            false => (libc::SYS_ppoll, address + size_of_val(pollfds) as u64),
+        };
+        (syscall.replaced_by(number, [address, pollfds.len() as u64, timeout, 0, 0, 0]), address)
     }
 
     /// Fills the gaps in the kernel's `known` events with the thread's `answers`, and adds the events of IP sockets.

@@ -1,17 +1,15 @@
-//! The registers of a stopped thread, read by the syscall convention of x86-64.
+//! What the registers of a stopped thread say about its syscall, on any architecture.
 
-use nix::libc::{self, user_regs_struct};
-use nix::sys::ptrace;
+use nix::libc;
 use rustix::io::Errno;
 
-use crate::ids::{Fd, Pid, Tid};
+use crate::abi::Address;
+pub use crate::arch::Registers;
+use crate::arch::SYSCALL;
+use crate::ids::{Fd, Pid};
 
-/// The bytes below the stack pointer that a function may use (System V ABI, section 3.2.2).
-pub const RED_ZONE: u64 = 128;
-/// The length of the `syscall` instruction.
-const SYSCALL_BYTES: u64 = 2;
 /// The syscall number that makes the kernel skip the syscall.
-const SKIP_SYSCALL: u64 = u64::MAX;
+const SKIP_SYSCALL: i64 = -1;
 
 // The kernel's internal results of an interrupted syscall, from `include/linux/errno.h`.
 const ERESTARTSYS: i64 = 512;
@@ -19,13 +17,12 @@ const ERESTARTNOINTR: i64 = 513;
 const ERESTARTNOHAND: i64 = 514;
 const ERESTART_RESTARTBLOCK: i64 = 516;
 
-/// In the upper half of an fd argument, which the kernel ignores, this makes the filter stop a syscall
+/// In the upper half of an `int` argument, which the kernel ignores, this makes the filter stop a syscall
 /// that it otherwise lets pass.
 pub const TRAP_MARK: u32 = 0x7472_6170;
-
-/// The general-purpose registers of a thread.
-#[derive(Clone, Copy, Debug)]
-pub struct Registers(pub user_regs_struct);
+/// The argument of `epoll_pwait` that gets the mark. This one is marked at its entry, when the filter may no longer see a
+/// change of the first. Other syscalls get the mark in their fd.
+pub const MARKED_POLL_ARG: usize = 2;
 
 /// What becomes of an interrupted syscall after a signal handler has run.
 #[derive(Clone, Copy, Debug)]
@@ -48,51 +45,9 @@ pub fn is_interruption(result: i64) -> bool {
 }
 
 impl Registers {
-    pub fn of(tid: Tid) -> nix::Result<Self> {
-        ptrace::getregs(tid.as_pid()).map(Self)
-    }
-
-    #[rustfmt::skip]
-    pub fn zeroed() -> Self {
-        Self(user_regs_struct {
-            r15: 0, r14: 0, r13: 0, r12: 0, rbp: 0, rbx: 0, r11: 0, r10: 0, r9: 0, r8: 0, rax: 0, rcx: 0, rdx: 0, rsi: 0,
-            rdi: 0, orig_rax: 0, rip: 0, cs: 0, eflags: 0, rsp: 0, ss: 0, fs_base: 0, gs_base: 0, ds: 0, es: 0, fs: 0, gs: 0,
-        })
-    }
-
-    /// Returns the fields in their order.
-    #[rustfmt::skip]
-    pub fn to_words(self) -> [u64; 27] {
-        let it = self.0;
-        [
-            it.r15, it.r14, it.r13, it.r12, it.rbp, it.rbx, it.r11, it.r10, it.r9, it.r8, it.rax, it.rcx, it.rdx, it.rsi,
-            it.rdi, it.orig_rax, it.rip, it.cs, it.eflags, it.rsp, it.ss, it.fs_base, it.gs_base, it.ds, it.es, it.fs, it.gs,
-        ]
-    }
-
-    pub fn store(self, tid: Tid) -> nix::Result<()> {
-        ptrace::setregs(tid.as_pid(), self.0)
-    }
-
-    /// Returns the syscall number; it is negative outside a syscall.
-    pub fn number(&self) -> i64 {
-        self.0.orig_rax.cast_signed()
-    }
-
-    pub fn args(&self) -> [u64; 6] {
-        let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.0;
-        [rdi, rsi, rdx, r10, r8, r9]
-    }
-
     /// Returns the first argument of a syscall that takes an fd there.
     pub fn fd(&self) -> Fd {
-        Fd::from_arg(self.0.rdi)
-    }
-
-    pub fn with_args(mut self, args: [u64; 6]) -> Self {
-        let registers = &mut self.0;
-        [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9] = args;
-        self
+        Fd::from_arg(self.args()[0])
     }
 
     /// Replaces one argument. `index` counts from 0.
@@ -108,19 +63,25 @@ impl Registers {
     }
 
     /// Makes the kernel execute another syscall in place of this one.
-    pub fn replaced_by(mut self, number: i64, args: [u64; 6]) -> Self {
-        self.0.orig_rax = number.cast_unsigned();
-        self.with_args(args)
+    pub fn replaced_by(self, number: i64, args: [u64; 6]) -> Self {
+        self.with_number(number).with_args(args)
     }
 
     pub fn with_trap_mark(self) -> Self {
-        self.with_arg(0, u64::from(TRAP_MARK) << 32 | self.0.rdi & u64::from(u32::MAX))
+        let (index, value) = self.markable_arg();
+        self.with_arg(index, u64::from(TRAP_MARK) << 32 | value & u64::from(u32::MAX))
     }
 
     /// Returns the registers without the [`TRAP_MARK`], if they have it.
     pub fn without_trap_mark(self) -> Option<Self> {
-        let is_marked = self.can_have_trap_mark() && self.0.rdi >> 32 == u64::from(TRAP_MARK);
-        is_marked.then(|| self.with_arg(0, self.0.rdi & u64::from(u32::MAX)))
+        let (index, value) = self.markable_arg();
+        let is_marked = self.can_have_trap_mark() && value >> 32 == u64::from(TRAP_MARK);
+        is_marked.then(|| self.with_arg(index, value & u64::from(u32::MAX)))
+    }
+
+    fn markable_arg(&self) -> (usize, u64) {
+        let index = if self.number() == libc::SYS_epoll_pwait { MARKED_POLL_ARG } else { 0 };
+        (index, self.args()[index])
     }
 
     pub fn can_have_trap_mark(&self) -> bool {
@@ -128,35 +89,24 @@ impl Registers {
     }
 
     /// Turns the registers at the exit of a rewritten syscall into those at the exit of `original`.
-    pub fn at_exit_of(mut self, original: &Self) -> Self {
-        // This would make the kernel continue the rewritten syscall, with its zero timeout.
-        if self.result() == -ERESTART_RESTARTBLOCK {
-            self.0.rax = (-ERESTARTNOHAND).cast_unsigned();
-        }
-        self.replaced_by(original.number(), original.args())
-    }
-
-    /// Returns the result at a syscall exit: a negative errno on failure.
-    pub fn result(&self) -> i64 {
-        self.0.rax.cast_signed()
+    pub fn at_exit_of(self, original: &Self) -> Self {
+        // The former would make the kernel continue the rewritten syscall, with its zero timeout.
+        let result = if self.result() == -ERESTART_RESTARTBLOCK { -ERESTARTNOHAND } else { self.result() };
+        self.replaced_by(original.number(), original.args()).with_result(result)
     }
 
     /// Makes the syscall return `result`. At a syscall entry, the kernel then skips it.
-    pub fn returning(mut self, result: i64) -> Self {
-        (self.0.orig_rax, self.0.rax) = (SKIP_SYSCALL, result.cast_unsigned());
-        self
+    pub fn returning(self, result: i64) -> Self {
+        self.with_number(SKIP_SYSCALL).with_result(result)
     }
 
     /// Returns the registers as the kernel leaves them when a signal interrupts the syscall.
-    pub fn interrupted(mut self, after_handler: AfterHandler) -> Self {
-        if !self.was_interrupted() {
-            let errno = match after_handler {
-                AfterHandler::MayRestart => ERESTARTSYS,
-                AfterHandler::Fails => ERESTARTNOHAND,
-            };
-            self.0.rax = (-errno).cast_unsigned();
+    pub fn interrupted(self, after_handler: AfterHandler) -> Self {
+        match after_handler {
+            _ if self.was_interrupted() => self,
+            AfterHandler::MayRestart => self.with_result(-ERESTARTSYS),
+            AfterHandler::Fails => self.with_result(-ERESTARTNOHAND),
         }
-        self
     }
 
     pub fn was_interrupted(&self) -> bool {
@@ -168,32 +118,36 @@ impl Registers {
         self.was_interrupted() && self.result() != failure(Errno::INTR)
     }
 
-    /// Returns whether both have the same instruction pointer and stack pointer.
-    pub fn has_same_rip_and_rsp(&self, other: &Self) -> bool {
-        (self.0.rip, self.0.rsp) == (other.0.rip, other.0.rsp)
+    pub fn has_same_pc_and_sp(&self, other: &Self) -> bool {
+        (self.pc(), self.sp()) == (other.pc(), other.sp())
     }
 
     pub fn is_same_syscall(&self, other: &Self) -> bool {
-        self.number() == other.number() && self.has_same_rip_and_rsp(other)
+        self.number() == other.number() && self.has_same_pc_and_sp(other)
     }
 
-    /// Returns the registers before a syscall by the `syscall` instruction at an address.
-    pub fn about_to_call(mut self, number: i64, instruction: u64) -> Self {
-        (self.0.rax, self.0.orig_rax, self.0.rip) = (number.cast_unsigned(), SKIP_SYSCALL, instruction);
-        self.past_debug_registers()
+    /// Returns the address of the instruction that has made the syscall.
+    pub fn syscall_address(&self) -> Address {
+        self.pc().wrapping_sub(SYSCALL.len() as u64)
     }
 
-    /// Makes the CPU ignore a hardware breakpoint at the next instruction.
-    pub fn past_debug_registers(mut self) -> Self {
-        const RESUME_FLAG: u64 = 1 << 16;
-        self.0.eflags |= RESUME_FLAG;
-        self
+    /// Returns the registers before a syscall with the same arguments, by the instruction at an address.
+    pub fn about_to_call(self, number: i64, instruction: Address) -> Self {
+        self.before(number, instruction).past_debug_registers()
     }
 
-    /// Moves back to the `syscall` instruction, so that the thread restarts the syscall.
-    pub fn rewound(mut self) -> Self {
-        (self.0.rax, self.0.orig_rax) = (self.0.orig_rax, SKIP_SYSCALL);
-        self.0.rip -= SYSCALL_BYTES;
-        self
+    /// Moves back to the syscall instruction, so that the thread restarts the syscall.
+    pub fn rewound(self) -> Self {
+        self.before(self.number(), self.syscall_address())
+    }
+
+    /// Undoes [`Self::rewound`]: returns the registers at the entry of the syscall that the next instruction makes.
+    pub fn entering_syscall(self) -> Self {
+        self.with_number(self.loaded_number()).with_pc(self.pc() + SYSCALL.len() as u64)
+    }
+
+    fn before(self, number: i64, instruction: Address) -> Self {
+        // The first argument may share its register with a result.
+        self.replaced_by(SKIP_SYSCALL, self.args()).with_loaded_number(number).with_pc(instruction)
     }
 }

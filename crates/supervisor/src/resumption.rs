@@ -23,7 +23,16 @@ impl Supervisor {
     }
 
     /// Runs a thread until any stop, or its exit. After `execve`, its leader stops in its place.
-    pub fn run_to_ptrace_stop(&mut self, tid: Tid, Resumption { until, signal }: Resumption) -> io::Result<WaitStatus> {
+    pub fn run_to_ptrace_stop(&mut self, tid: Tid, wanted: Resumption) -> io::Result<WaitStatus> {
+        let mut control = self.tasks[tid].control;
+        let status = control.resume(tid, wanted, |resumption| self.resume_once(tid, resumption))?;
+        if self.tasks.thread(tid).is_some() {
+            self.tasks[tid].control = control;
+        }
+        Ok(status)
+    }
+
+    fn resume_once(&mut self, tid: Tid, Resumption { until, signal }: Resumption) -> io::Result<WaitStatus> {
         match until {
             Until::Event => ptrace::cont(tid.as_pid(), signal.0)?,
             Until::Syscall => ptrace::syscall(tid.as_pid(), signal.0)?,

@@ -63,7 +63,7 @@ impl NodeSanitizers {
     /// Returns a substitute for [`OWN_ENVIRONMENT`] if `open` comes from a runtime that would check for leaks by
     /// default. The user's own choice stays in force.
     pub fn environment_without_leak_check(&mut self, tid: Tid, open: &Registers) -> Option<VirtualFile> {
-        let runtime = self.strings_of(&mapping_at(tid.as_pid(), open.0.rip)?.path?)?;
+        let runtime = self.strings_of(&mapping_at(tid.as_pid(), open.pc())?.path?)?;
         if !runtime.has_leak_check {
             return None;
         }

@@ -8,13 +8,13 @@ use std::io;
 use nix::libc;
 use seccompiler::{BpfProgram, apply_filter, sock_filter};
 
+use crate::arch::AUDIT_ARCH;
 use crate::syscalls::{Class, LAST_SYSCALL, Profile, Test, Trap, class_of};
 
 /// The offsets of the syscall number, the ABI and the arguments in `seccomp_data`.
 const NUMBER: u32 = 0;
 const ABI: u32 = 4;
 const ARGUMENTS: u32 = 16;
-const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
 /// Installs the filter in the calling process. It stays across `fork` and `execve`.
 pub fn install_filter(profile: Profile) -> io::Result<()> {
@@ -30,7 +30,7 @@ fn compile(profile: Profile) -> BpfProgram {
             ranges.push((number as u32, code));
         }
     }
-    let check_abi = [load(ABI), jump(libc::BPF_JEQ, AUDIT_ARCH_X86_64, [1, 0]), give(libc::SECCOMP_RET_KILL_PROCESS)];
+    let check_abi = [load(ABI), jump(libc::BPF_JEQ, AUDIT_ARCH, [1, 0]), give(libc::SECCOMP_RET_KILL_PROCESS)];
     [&check_abi[..], &[load(NUMBER)], &search(&ranges)].concat()
 }
 
@@ -57,6 +57,7 @@ fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
         Some(Class::Refuse(errno) | Class::Deny(errno)) => {
             vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())]
         }
+        Some(Class::Observed(_)) => code_for_trap(&Trap::Always, profile),
         Some(Class::Emulate { trap, .. }) => code_for_trap(trap, profile),
         None => code_for_trap(&Trap::Always, profile),
     }
@@ -104,6 +105,7 @@ mod tests {
     use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE};
 
     use super::*;
+    use crate::arch::KEEPS_FIRST_ARG;
     use crate::registers::TRAP_MARK;
     use crate::syscalls::DiskStops;
 
@@ -121,7 +123,7 @@ mod tests {
 
     /// Interprets the instructions that `compile` uses.
     fn run(filter: &[sock_filter], number: i64, args: [u64; 6]) -> u32 {
-        let words = [number as u32, AUDIT_ARCH_X86_64, 0, 0].into_iter();
+        let words = [number as u32, AUDIT_ARCH, 0, 0].into_iter();
         let data: Vec<_> = words.chain(args.iter().flat_map(|arg| [*arg as u32, (arg >> 32) as u32])).collect();
         let (mut next, mut accumulator) = (0, 0);
         loop {
@@ -150,7 +152,7 @@ mod tests {
                 Some(Class::Refuse(errno) | Class::Deny(errno)) => {
                     SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned()
                 }
-                Some(Class::Emulate { trap: Trap::Always, .. }) | None => SECCOMP_RET_TRACE,
+                Some(Class::Emulate { trap: Trap::Always, .. } | Class::Observed(_)) | None => SECCOMP_RET_TRACE,
                 Some(Class::Emulate { .. }) => continue,
             };
             assert_eq!(run(&filter, number, [0; 6]), expected, "syscall {number}");
@@ -176,7 +178,7 @@ mod tests {
             let numbers = [libc::SYS_sync, libc::SYS_mprotect, libc::SYS_write, libc::SYS_pread64, libc::SYS_preadv2];
             numbers.map(|number| run(&filter, number, writable) == SECCOMP_RET_TRACE)
         };
-        assert_eq!(stops(DiskStops::None), [false; 5]);
+        assert_eq!(stops(DiskStops::None), [false, false, !KEEPS_FIRST_ARG, false, false]);
         assert_eq!(stops(DiskStops::Changes), [true, true, true, false, false]);
         assert_eq!(stops(DiskStops::Reads), [true; 5]);
     }
@@ -184,7 +186,7 @@ mod tests {
     #[test]
     fn a_write_to_stdout_passes_only_without_a_network_and_without_the_mark() {
         let write = |profile, fd| run(&compile(profile), libc::SYS_write, [fd, 0, 0, 0, 0, 0]);
-        assert_eq!(write(WITHOUT_NETWORK, 1), SECCOMP_RET_ALLOW);
+        assert_eq!(write(WITHOUT_NETWORK, 1) == SECCOMP_RET_ALLOW, KEEPS_FIRST_ARG);
         assert_eq!(write(WITHOUT_NETWORK, 3), SECCOMP_RET_TRACE);
         assert_eq!(write(WITHOUT_NETWORK, u64::from(TRAP_MARK) << 32 | 1), SECCOMP_RET_TRACE);
         assert_eq!(write(WITH_NETWORK, 1), SECCOMP_RET_TRACE);

@@ -17,7 +17,7 @@ use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_disk::HostInode;
-use splitbrain_sys::TscTrap;
+use splitbrain_sys::arch::TraceeMode;
 
 use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
@@ -94,7 +94,7 @@ impl Supervisor {
             watchdog: Arc::default(),
             step_limit_ms,
             has_launched: false,
-            tsc_trap: TscTrap::set()?,
+            tracee_mode: TraceeMode::set()?,
             end: None,
             host_refusal: Cell::new(None),
         };
@@ -180,12 +180,12 @@ impl Supervisor {
 
     fn launch(&mut self, command: TracedCommand<'_>) -> io::Result<Pid> {
         if self.has_launched {
-            return self.tsc_trap.suspended(|| command.spawn());
+            return self.tracee_mode.suspended(|| command.spawn());
         }
-        let pid = self.tsc_trap.suspended(|| command.fork())?;
+        let pid = self.tracee_mode.suspended(|| command.fork())?;
         self.has_launched = true;
         // The watchdog's thread, which reads the clock often, must not inherit the trap.
-        self.tsc_trap.suspended(|| self.watchdog.start(self.step_limit_ms));
+        self.tracee_mode.suspended(|| self.watchdog.start(self.step_limit_ms));
         Ok(pid)
     }
 

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
-use splitbrain_sys::TscTrap;
+use splitbrain_sys::arch::TraceeMode;
 
 use crate::abi::{Address, NULL, Plain, Timespec};
 use crate::action::Resume;
+use crate::arch::RED_ZONE;
 use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
 use crate::debugger::state::Debugger;
@@ -25,7 +26,7 @@ use crate::network::Network;
 use crate::poller::Poller;
 use crate::process::VDSO_DATA_OFFSET;
 use crate::random::Random;
-use crate::registers::{RED_ZONE, Registers};
+use crate::registers::Registers;
 use crate::run_queue::RunQueue;
 use crate::sanitizers::NodeSanitizers;
 use crate::spin::state::NodeSpin;
@@ -95,7 +96,7 @@ pub struct Supervisor {
     pub step_limit_ms: u64,
     /// Whether a process has been started, and after it the watchdog's thread.
     pub has_launched: bool,
-    pub tsc_trap: TscTrap,
+    pub tracee_mode: TraceeMode,
     /// Why the node cannot continue. The supervisor exits after this step.
     pub end: Option<ExitReason>,
     /// Why the program cannot continue on this host, and the remedy. This takes precedence over `end`.
@@ -260,7 +261,7 @@ impl Supervisor {
     /// Returns the address of the scratch area. The launcher has none, but a large stack.
     pub fn scratch(&self, tid: Tid) -> Address {
         match self.tasks.process_of(tid).scratch {
-            NULL => Registers::of(tid).map_or(NULL, |registers| registers.0.rsp - RED_ZONE - VDSO_DATA_OFFSET),
+            NULL => Registers::of(tid).map_or(NULL, |registers| registers.sp() - RED_ZONE - VDSO_DATA_OFFSET),
             scratch => scratch,
         }
     }

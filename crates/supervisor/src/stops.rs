@@ -7,9 +7,10 @@ use splitbrain_core::base::log_target::SCHEDULER;
 
 use crate::abi::Address;
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
+use crate::arch::{RESTARTS_AFTER_SIGNAL_STOP, SYSCALL};
 use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
-use crate::registers::{Registers, failure};
+use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::spin::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
@@ -35,7 +36,7 @@ impl Supervisor {
             }
             self.refresh_vdso_clock(tid);
             if let Resume::WithRegisters(registers) = &resume {
-                registers.store(tid)?;
+                self.tasks[tid].control.store(tid, registers)?;
             }
             if self.network.is_none() {
                 self.streams.may_have_output = true;
@@ -65,7 +66,7 @@ impl Supervisor {
             (WaitStatus::PtraceSyscall(tid), Resume::ToUncountedExit(syscall, after)) => {
                 let exit = Registers::of(tid)?.at_exit_of(&syscall);
                 after(self, exit.result());
-                exit.store(tid)?;
+                self.tasks[tid].control.store(tid, &exit)?;
                 Ok(Some(Resume::Continue))
             }
             (
@@ -87,7 +88,7 @@ impl Supervisor {
             },
             (WaitStatus::Stopped(tid, Signal::SIGSEGV), _) => match self.emulate_instruction(tid)? {
                 Some((registers, None)) => Ok(Some(Resume::WithRegisters(registers))),
-                // The instruction is over, as a syscall is at its exit, and `rax` has to keep its result.
+                // The instruction is over, as a syscall is at its exit, and the register for results has to keep its value.
                 Some((registers, Some(until))) => {
                     self.throttle(tid, registers, Stop::SyscallExit, until, registers.result());
                     Ok(None)
@@ -116,7 +117,7 @@ impl Supervisor {
     /// Handles a seccomp stop if it must not count, because it does not occur on every host or in every run.
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
-        if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Deny(_))) {
+        if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Observed(_) | Class::Deny(_))) {
             return Ok(self.handle_uncounted_for_buffer(syscall) || self.handle_uncounted_isatty(tid, syscall)?);
         }
         if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
@@ -134,7 +135,7 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
-        self.note_syscall(tid, syscall.number(), syscall.rewound().0.rip);
+        self.note_syscall(tid, syscall.number(), syscall.syscall_address());
         match syscall.number() {
             libc::SYS_exit_group => self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
             libc::SYS_exit => self.exit_thread(tid).map(|()| None),
@@ -264,7 +265,7 @@ impl Supervisor {
         self.tasks.block(tid, wait);
     }
 
-    /// Pauses a thread that busy-waits. It then continues with `result` in `rax`.
+    /// Pauses a thread that busy-waits. It then continues as if a syscall had returned `result`.
     pub fn throttle(&mut self, tid: Tid, registers: Registers, stop: Stop, until: Nanoseconds, result: i64) {
         let reason = WaitReason::Throttled { since: self.clock.now(), result };
         self.tasks[tid].interrupted = None;
@@ -304,7 +305,10 @@ impl Supervisor {
     /// Handles a thread that the watchdog has stopped because it sleeps in a syscall that the
     /// filter lets pass for speed, such as a write to a full stdout.
     fn on_watchdog_stop(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
-        let registers = Registers::of(tid)?;
+        let mut registers = Registers::of(tid)?;
+        if !RESTARTS_AFTER_SIGNAL_STOP && self.tasks.process_of(tid).memory.peek(registers.pc()) == Some(SYSCALL) {
+            registers = registers.entering_syscall().interrupted(AfterHandler::MayRestart);
+        }
         if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
             self.count_stop(tid, STOP_COST);
             return Ok(Some(self.restart_at_once(tid, registers, transferred)));

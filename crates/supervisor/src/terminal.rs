@@ -17,6 +17,7 @@ use splitbrain_disk::HostInode;
 
 use crate::abi::Address;
 use crate::action::{Handled, SyscallAction};
+use crate::arch;
 use crate::ids::Tid;
 use crate::state::Supervisor;
 
@@ -99,9 +100,9 @@ impl Supervisor {
     fn is_handling_line(&self) -> bool {
         let Some(reader) = self.line_reader.filter(|tid| self.tasks.thread(*tid).is_some()) else { return false };
         self.tasks.wait(reader).is_some_and(|wait| match wait.syscall.number() {
-            libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => false,
-            libc::SYS_select | libc::SYS_pselect6 => wait.syscall.args()[0] == 0,
-            libc::SYS_poll | libc::SYS_ppoll => wait.syscall.args()[1] == 0,
+            arch::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => false,
+            arch::SYS_select | libc::SYS_pselect6 => wait.syscall.args()[0] == 0,
+            arch::SYS_poll | libc::SYS_ppoll => wait.syscall.args()[1] == 0,
             _ => true,
         })
     }

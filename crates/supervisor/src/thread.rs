@@ -4,6 +4,7 @@ use std::fs::File;
 use std::rc::Rc;
 
 use crate::abi::{Address, IoEvent, NULL};
+use crate::arch::ThreadControl;
 use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
 use crate::spin::state::ThreadSpin;
@@ -28,6 +29,7 @@ pub struct Thread {
     pub last_syscall: i64,
     /// The address of that syscall's instruction, or null.
     pub last_syscall_address: Address,
+    pub control: ThreadControl,
     pub spin: ThreadSpin,
     pub stalls: ThreadStalls,
     pub cpu_time: Nanoseconds,
@@ -54,6 +56,7 @@ impl Thread {
             read_is_ready: false,
             last_syscall: -1,
             last_syscall_address: NULL,
+            control: ThreadControl::default(),
             spin: ThreadSpin::default(),
             stalls: ThreadStalls::default(),
             cpu_time: 0,

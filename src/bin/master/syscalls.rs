@@ -37,7 +37,10 @@ pub fn check_options(arguments: &ShowArguments, run_count: usize, is_saved: bool
     }
     let known = known_syscalls();
     if known.is_empty() {
-        return refuse("needs Linux on x86-64; for the logs of nodes, use", show_command(arguments).literal("--logs"));
+        return refuse(
+            "needs the supervisor, which this host lacks; for the logs of nodes, use",
+            show_command(arguments).literal("--logs"),
+        );
     }
     let Some(unknown) = arguments.message_type.iter().find(|name| !known.contains(&name.as_str())) else {
         return Ok(());
@@ -54,7 +57,7 @@ pub fn check_options(arguments: &ShowArguments, run_count: usize, is_saved: bool
 
 fn known_syscalls() -> Vec<&'static str> {
     let names = std::iter::empty();
-    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    #[cfg(has_supervisor)]
     let names = names.chain(splitbrain_supervisor::syscall_names().map(|(_, name)| name));
     names.collect()
 }

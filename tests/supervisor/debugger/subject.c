@@ -1,5 +1,4 @@
 // Programs to debug. The first argument chooses one.
-#include <cpuid.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -10,7 +9,8 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include <x86intrin.h>
+
+#include "../cpu.h"
 
 long count, other, *slot = &other;
 volatile int flag, alarms;
@@ -38,7 +38,7 @@ void crash(void) {
 
 // The registers are the same in every call.
 void tick(void) {
-    __asm__("incq %0" : "+m"(count)); // counts
+    INCREMENT(count); // counts
     flag = 0;
 }
 
@@ -63,26 +63,25 @@ void *feed(void *unused) {
 
 // Prints whatever single steps could disturb.
 void fragile(void) {
-    unsigned a, b, c, d;
     struct timespec now;
     sigset_t mask;
     read(ends[0], buffer + 4096, 1); // reads
-    __cpuid(0, a, b, c, d);
+    identify_cpu();
     clock_gettime(CLOCK_MONOTONIC, &now);
-    unsigned long tsc = __rdtsc(), flags = __readeflags();
+    unsigned long tsc = read_counter(), trap_flag = read_trap_flag();
     signal(SIGTRAP, on_alarm);
     sigfillset(&mask);
     sigprocmask(SIG_BLOCK, &mask, NULL);
     sigprocmask(SIG_BLOCK, NULL, &mask);
     int keeps_traps = sigismember(&mask, SIGTRAP) && signal(SIGTRAP, SIG_DFL) == on_alarm;
-    dprintf(1, "%lu %lx %ld %d %d\n", tsc, flags & 0x100, now.tv_nsec, alarms, keeps_traps);
+    dprintf(1, "%lu %lx %ld %d %d\n", tsc, trap_flag, now.tv_nsec, alarms, keeps_traps);
 }
 
 void spin(void) {
     while (!flag) {}
     char *to = buffer; // has spun
     size_t length = sizeof buffer;
-    __asm__ volatile("rep stosb" : "+D"(to), "+c"(length) : "a"('y') : "memory"); // fills
+    FILL(to, 'y', length); // fills
 }
 
 void family(void) {

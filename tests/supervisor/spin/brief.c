@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../cpu.h"
+
 #define KIND(name) if (!strcmp(arguments[count - 1], name))
 
 static long monotonic(void) {
@@ -66,7 +68,7 @@ static void spin_with_large_heap(void) {
   long *heap = memset(malloc(600 << 20), 1, 600 << 20);
   for (long player = 0; player < 2; player++) pthread_create(&others[player], NULL, take_turns, (void *)player);
   heap[50000] = 200000000;
-  __asm__ volatile("1: decq %0; jnz 1b" : "+m"(heap[50000]) : : "memory");
+  COUNT_DOWN(heap[50000]);
   if (turn) exit(1);
   take_turns((void *)2);
 }

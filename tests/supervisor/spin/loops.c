@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../cpu.h"
+
 #define KIND(name) if (!strcmp(kind, name))
 
 static const char *kind;
@@ -80,7 +82,7 @@ int main(int count, char **arguments) {
   // These print at which state of its cycle the thread was parked.
   KIND("phase") while (!done) phase = (phase + 1) % 7;
   KIND("long_phase") while (!done) phase = (phase + 1) % 100;
-  KIND("phase_in_memory") while (!done) __asm__ volatile("addb $16, %0; cmp %%eax, %%eax" : "+m"(in_memory));
+  KIND("phase_in_memory") while (!done) ADD_16_TO_BYTE(in_memory);
   KIND("ping_pong") play(0);
   KIND("alarm") for (alarm(2); !signals;) {}
   KIND("cpu_timer") for (setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_usec = 10000}, NULL); !signals;) {}
@@ -91,8 +93,8 @@ int main(int count, char **arguments) {
   // The general-purpose registers recur in these, although they compute.
   KIND("compute_in_memory") {
     in_memory = 200000000;
-    __asm__ volatile("1: decq %0; jnz 1b" : "+m"(in_memory));
+    COUNT_DOWN(in_memory);
   }
-  KIND("compute_in_vectors") for (double sum = 0; sum < 2e8; sum++) __asm__ volatile("" : "+x"(sum));
+  KIND("compute_in_vectors") for (double sum = 0; sum < 2e8; sum++) KEEP_FLOAT(sum);
   printf("%s: %.3f, phase %ld\n", kind, now() - start, phase + in_memory);
 }

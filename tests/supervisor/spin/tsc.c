@@ -1,10 +1,11 @@
-// One thread reads the TSC while it waits for another, as Valkey does with I/O threads. Before that, it times some work.
+// One thread reads the CPU's counter while it waits for another, as Valkey does with I/O threads. Before that, it times some work.
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
-#include <x86intrin.h>
+
+#include "../cpu.h"
 
 static atomic_int is_done;
 
@@ -22,10 +23,10 @@ static void *work(void *unused) {
 
 int main(void) {
     long start = milliseconds();
-    for (int round = 0; round < 25000; round++) __rdtsc();
+    for (int round = 0; round < 25000; round++) read_counter();
     printf("work took %ld ms\n", milliseconds() - start);
     pthread_t thread;
     if (pthread_create(&thread, 0, work, 0)) return 1;
-    while (!is_done) __rdtsc();
+    while (!is_done) read_counter();
     return pthread_join(thread, 0);
 }

@@ -1,4 +1,5 @@
 // Crashes or hangs in the way that its argument names. Tests find lines by their comments.
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
@@ -54,7 +55,7 @@ void serve(void) {
 }
 
 void compute(void) {
-    syscall(SYS_mkdir, "computes", 0700); for (;;) counter++; // compute
+    syscall(SYS_mkdirat, AT_FDCWD, "computes", 0700); for (;;) counter++; // compute
 }
 
 void answer_init(void) {

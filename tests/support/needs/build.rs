@@ -39,8 +39,9 @@ fn is_linux() -> bool {
 }
 
 fn allows_ptrace() -> bool {
-    // The supervisor exists only for x86-64.
-    cfg!(target_arch = "x86_64") && env::current_exe().is_ok_and(|this| succeeds(Command::new(this).arg(TRY_PTRACE)))
+    // The supervisor exists only for these.
+    cfg!(any(target_arch = "x86_64", target_arch = "aarch64"))
+        && env::current_exe().is_ok_and(|this| succeeds(Command::new(this).arg(TRY_PTRACE)))
 }
 
 fn allows_namespaces() -> bool {

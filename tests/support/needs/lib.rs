@@ -13,7 +13,7 @@ use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 const FEATURES: [(&str, &str); 6] = [
     ("linux", "Linux"),
     ("fixed_addresses", "permission to turn off address randomization"),
-    ("ptrace", "ptrace on x86-64"),
+    ("ptrace", "ptrace on x86-64 or arm64"),
     ("namespaces", "permission to create namespaces"),
     ("tun", "access to /dev/net/tun"),
     ("root", "root"),

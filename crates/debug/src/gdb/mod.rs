@@ -1,7 +1,7 @@
 //! Serves gdb's remote protocol for a [`Debuggee`], by means of `gdbstub`.
 //!
 //! `socket.rs` accepts the connection. `target.rs` answers questions, `files.rs` serves the node's files, and
-//! `registers.rs` has gdb's layout of registers. `motion.rs` moves the process as gdb has asked. `monitor.rs` and
+//! `registers.rs` describes the CPU. `motion.rs` moves the process as gdb has asked. `monitor.rs` and
 //! `session.gdb` add commands.
 
 mod files;

@@ -15,7 +15,6 @@ use gdbstub::target::ext::breakpoints::WatchKind;
 use nix::libc;
 use splitbrain_container::debug_link::{DebugStopCause, ProcessFault, StopPlan};
 
-use crate::gdb::registers::register;
 use crate::gdb::target::{GdbTarget, Motion, extensions, gdb_tid};
 use crate::mapped_files::regions;
 use crate::reverse::Rewinder;
@@ -101,7 +100,7 @@ impl GdbTarget<'_> {
 
     fn step_backwards(&mut self, tid: Tid, is_interrupted: &dyn Fn() -> bool) -> io::Result<Reason> {
         let thread = self.thread(tid).unwrap_or(&self.threads[0]);
-        let (id, address) = (thread.id, register(thread, "rip"));
+        let (id, address) = (thread.id, thread.pc);
         let before = self.watched_values()?;
         if !(Rewinder { debuggee: self.debuggee, is_interrupted }).reverse_step(id, address)? {
             return Ok(self
@@ -190,7 +189,7 @@ impl MultiThreadResume for GdbTarget<'_> {
 
 impl MultiThreadSingleStep for GdbTarget<'_> {
     fn set_resume_action_step(&mut self, tid: Tid, signal: Option<Signal>) -> io::Result<()> {
-        let address = self.thread(tid).map_or(0, |thread| register(thread, "rip"));
+        let address = self.thread(tid).map_or(0, |thread| thread.pc);
         self.plan.step = Some((tid.get() as i32, address..address.saturating_add(1)));
         self.set_resume_action_continue(tid, signal)
     }

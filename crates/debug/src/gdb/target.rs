@@ -20,13 +20,12 @@ use gdbstub::target::{Target, TargetError, TargetResult};
 use splitbrain_container::debug_link::{MAX_WATCHED_WORDS, StopPlan, StoppedThread, watched_words};
 use splitbrain_host::features::HostFeature;
 use splitbrain_host::platform::platform;
+use splitbrain_sys::arch::USER_SPACE_END;
 
 use crate::debuggee::Debuggee;
-use crate::gdb::registers::{LinuxAmd64, RegisterPacket};
+use crate::gdb::registers::{HostArch, RegisterPacket};
 
 const READ_ONLY: &str = "memory and registers are read-only, because a write would change the run";
-/// The kernel refuses a debug register beyond this.
-const END_OF_USER_SPACE: u64 = (1 << 47) - 4_096;
 
 /// How gdb wants the process to move next.
 #[derive(Clone, Copy)]
@@ -88,7 +87,7 @@ pub fn watch_refusal(ranges: &[Range<u64>]) -> Option<String> {
     if let Some(why) = HostFeature::Breakpoints.refusal(&platform().own_program()) {
         return Some(format!("watchpoints need debug registers, but {why}"));
     }
-    if ranges.iter().any(|range| range.end > END_OF_USER_SPACE) {
+    if ranges.iter().any(|range| range.end > USER_SPACE_END) {
         return Some("the watched address is outside of the process".to_owned());
     }
     watched_words(ranges).nth(MAX_WATCHED_WORDS)?;
@@ -118,10 +117,10 @@ macro_rules! extensions {
 pub(super) use extensions;
 
 impl Target for GdbTarget<'_> {
-    type Arch = LinuxAmd64;
+    type Arch = HostArch;
     type Error = io::Error;
 
-    fn base_ops(&mut self) -> BaseOps<'_, LinuxAmd64, io::Error> {
+    fn base_ops(&mut self) -> BaseOps<'_, HostArch, io::Error> {
         BaseOps::MultiThread(self)
     }
 

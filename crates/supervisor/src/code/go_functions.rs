@@ -4,6 +4,7 @@
 
 use object::{Object as _, ObjectSection as _};
 
+use crate::arch::ends_go_function;
 use crate::code::file::ElfFunction;
 use crate::code::go_lines::{GO_1_16, number_at};
 
@@ -11,8 +12,6 @@ const GO_1_18: u64 = 0xffff_fff0;
 const GO_1_20: u64 = 0xffff_fff1;
 /// The names that the section of the table can have.
 pub const GO_TABLES: [&str; 2] = [".gopclntab", ".data.rel.ro.gopclntab"];
-/// The linker pads functions with `int3`.
-const PADDING: u8 = 0xcc;
 /// Functions start at multiples of this.
 const ALIGNMENT: usize = 16;
 /// How many functions are checked against the code.
@@ -36,8 +35,8 @@ fn find_start(functions: &[ElfFunction], code: &[u8]) -> Option<u64> {
     let room = (code.len() as u64).checked_sub(functions.last()?.addresses.end)?;
     let samples = || functions.iter().step_by(functions.len().div_ceil(SAMPLES));
     let fits = |start: &u64| {
-        let byte_before = |it: &ElfFunction| code.get((start + it.addresses.start).checked_sub(1)? as usize);
-        samples().filter(|it| byte_before(it) != Some(&PADDING)).nth(samples().len() / 4).is_none()
+        let code_before = |it: &ElfFunction| code.get(..(start + it.addresses.start) as usize).unwrap_or_default();
+        samples().filter(|it| !ends_go_function(code_before(it))).nth(samples().len() / 4).is_none()
     };
     (0..=room).step_by(ALIGNMENT).find(fits)
 }
@@ -68,6 +67,7 @@ mod tests {
     use splitbrain_core::base::Draw;
 
     use super::*;
+    use crate::arch::GO_PADDING;
 
     fn table() -> Vec<u8> {
         let header = [GO_1_20, 1, 0, 0x1000, 92, 0, 0, 0, 72].map(u64::to_le_bytes).concat();
@@ -88,7 +88,7 @@ mod tests {
             .collect();
         let functions: Vec<_> =
             starts.windows(2).map(|it| ElfFunction { addresses: it[0]..it[1], symbol: None }).collect();
-        let body = |it: &ElfFunction| (it.addresses.start + 1..it.addresses.end).map(|_| 0x90).chain([PADDING]);
+        let body = |it: &ElfFunction| (it.addresses.start + 4..it.addresses.end).map(|_| 0x90).chain([GO_PADDING; 4]);
         let go: Vec<u8> = functions.iter().flat_map(body).collect();
         for before in [0, 0x100, 0x1_0020] {
             let code = [&vec![0x90; before][..], &go, &[0x90; 0x800]].concat();

@@ -4,6 +4,8 @@
 
 pub const GO_1_16: u64 = 0xffff_fffa;
 
+/// The offset of `minLC` in `runtime.pcHeader`: the unit in which the tables measure code.
+const MIN_INSTRUCTION_BYTES: u64 = 6;
 // Fields of `runtime.pcHeader`, counted from `funcnameOffset`.
 const UNITS: u64 = 1;
 const FILES: u64 = 2;
@@ -25,7 +27,7 @@ pub struct GoInstruction<'t> {
 }
 
 impl GoInstruction<'_> {
-    /// Returns the distance from the stack pointer to the return address.
+    /// Returns how far the function has moved the stack pointer.
     pub fn frame_bytes(&self) -> Option<u64> {
         self.value(PCSP)
     }
@@ -37,7 +39,7 @@ impl GoInstruction<'_> {
         Some(format!("{}:{}", String::from_utf8_lossy(name), self.value(PCLN)?))
     }
 
-    /// Looks it up in a list of pairs: a change of the value in zigzag encoding, and for how many bytes that holds.
+    /// Looks it up in a list of pairs: a change of the value in zigzag encoding, and for how much code that holds.
     fn value(&self, field: u64) -> Option<u64> {
         let start = self.field(field).filter(|start| *start != 0)?;
         let mut bytes = self.table.get((self.part(VALUES)? + start) as usize..)?.iter().copied();
@@ -45,7 +47,7 @@ impl GoInstruction<'_> {
         while end <= self.offset {
             let change = varint(&mut bytes).filter(|change| *change != 0 || end == 0)?;
             value = value.wrapping_add((change >> 1).cast_signed() ^ -(change & 1).cast_signed());
-            end += u64::from(varint(&mut bytes)?);
+            end += u64::from(varint(&mut bytes)?) * self.number(MIN_INSTRUCTION_BYTES, 1)?;
         }
         value.try_into().ok()
     }

@@ -2,32 +2,20 @@
 
 use std::rc::Rc;
 
+use gimli::UnwindSection as _;
 use gimli::{BaseAddresses, CfaRule, EhFrame, EhFrameHdr, LittleEndian, RegisterRule, UnwindContext};
-use gimli::{UnwindSection as _, X86_64};
 
 use crate::abi::{Address, NULL};
+use crate::arch::{DWARF_FP, DWARF_RETURN_ADDRESS, DWARF_SP, DWARF_VENDOR, FrameRegisters};
 use crate::code::file::{CodeFile, CodeFiles};
 use crate::ids::Pid;
 use crate::maps::{Mapping, mappings_in};
 use crate::memory::AddressSpace;
-use crate::registers::Registers;
 
 /// The most frames of a stack.
 pub const MAX_FRAMES: usize = 256;
-/// `mov rax, 15; syscall`, to which signal handlers return in glibc, musl and Go.
-const SIGRETURN: [u8; 9] = [0x48, 0xc7, 0xc0, 0x0f, 0, 0, 0, 0x0f, 0x05];
-/// The offset of `rbp` in a `ucontext_t`. `rbx`, `rdx`, `rax`, `rcx`, `rsp` and `rip` follow.
-const UCONTEXT_RBP: u64 = 120;
 /// The functions of Go's runtime that begin a stack, or switch to another one.
 const GO_STACK_ENDS: [&str; 7] = ["goexit", "mstart", "mcall", "morestack", "systemstack", "asmcgocall", "rt0_go"];
-
-/// The registers that unwinding needs.
-#[derive(Clone, Copy)]
-pub struct FrameRegisters {
-    pub rip: Address,
-    pub rsp: Address,
-    pub rbp: Address,
-}
 
 /// Where a frame executes.
 pub enum FrameCode {
@@ -52,20 +40,20 @@ impl<'p> Unwinder<'p> {
         Self { memory, files, mappings }
     }
 
-    /// Returns the frames of a stack, innermost first. The `rip` of `frame` must lie within its current instruction.
+    /// Returns the frames of a stack, innermost first. The `pc` of `frame` must lie within its current instruction.
     pub fn unwind(&mut self, mut frame: FrameRegisters) -> Vec<FrameCode> {
         let (mut frames, mut may_be_leaf) = (Vec::new(), true);
         while frames.len() < MAX_FRAMES {
-            let code = self.code_at(frame.rip);
+            let code = self.code_at(frame.pc);
             let caller = self.caller(&code, frame, may_be_leaf);
             frames.push(code);
-            let Some(caller) = caller.filter(|caller| self.is_code(caller.rip)) else { break };
+            let Some(caller) = caller.filter(|caller| self.is_code(caller.pc)) else { break };
             if let Some(interrupted) = caller.before_signal(self.memory) {
                 frames.push(FrameCode::Other("(a signal handler was called)"));
                 (frame, may_be_leaf) = (interrupted, true);
             } else {
                 // A return address may be that of the next line or function.
-                (frame, may_be_leaf) = (FrameRegisters { rip: caller.rip.saturating_sub(1), ..caller }, false);
+                (frame, may_be_leaf) = (FrameRegisters { pc: caller.pc.saturating_sub(1), ..caller }, false);
             }
         }
         frames
@@ -112,26 +100,23 @@ impl<'p> Unwinder<'p> {
             }
         }
         // The patched vDSO, a PLT entry and the target of a wild call have pushed nothing.
-        let of_leaf = frame.caller_above(0, self.memory).filter(|caller| may_be_leaf && self.is_code(caller.rip));
-        of_leaf.or_else(|| frame.caller_by_frame_pointer(self.memory).filter(|caller| caller.rsp > frame.rsp))
+        let of_leaf = frame.caller_above(0, self.memory).filter(|caller| may_be_leaf && self.is_code(caller.pc));
+        of_leaf.or_else(|| frame.caller_by_frame_pointer(self.memory).filter(|caller| caller.sp > frame.sp))
     }
 }
 
 impl FrameRegisters {
-    pub fn of(Registers(registers): &Registers) -> Self {
-        Self { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp }
-    }
-
     pub fn caller_by_frame_pointer(self, memory: &AddressSpace) -> Option<Self> {
-        let [rbp, rip] = memory.peek::<[u64; 2]>(self.rbp)?;
-        Some(Self { rip, rsp: self.rbp + 16, rbp })
+        let [frame_pointer, pc] = memory.peek::<[u64; 2]>(self.frame_pointer)?;
+        Some(Self { pc, sp: self.frame_pointer + 16, frame_pointer, link: None })
     }
 
-    /// `address` is where the frame executes in `file`. The caller of the outermost frame has a null `rip`.
+    /// `address` is where the frame executes in `file`. The caller of the outermost frame has a null `pc`.
     pub fn caller_by_unwind_table(self, file: &CodeFile, address: u64, memory: &AddressSpace) -> Option<Self> {
         let section = file.eh_frame.as_ref()?;
         let bases = BaseAddresses::default().set_eh_frame(section.start);
-        let (frames, mut context) = (EhFrame::new(file.bytes_at(section), LittleEndian), UnwindContext::new());
+        let (mut frames, mut context) = (EhFrame::new(file.bytes_at(section), LittleEndian), UnwindContext::new());
+        frames.set_vendor(DWARF_VENDOR);
         let entry = match &file.eh_frame_hdr {
             Some(index) => {
                 let bases = bases.clone().set_eh_frame_hdr(index.start);
@@ -141,31 +126,24 @@ impl FrameRegisters {
             None => frames.fde_for_address(&bases, address, EhFrame::cie_from_offset),
         };
         let row = entry.ok()?.unwind_info_for_address(&frames, &bases, &mut context, address).ok()?;
-        let rsp = match *row.cfa() {
-            CfaRule::RegisterAndOffset { register: X86_64::RSP, offset } => self.rsp.checked_add_signed(offset)?,
-            CfaRule::RegisterAndOffset { register: X86_64::RBP, offset } => self.rbp.checked_add_signed(offset)?,
+        let sp = match *row.cfa() {
+            CfaRule::RegisterAndOffset { register: DWARF_SP, offset } => self.sp.checked_add_signed(offset)?,
+            CfaRule::RegisterAndOffset { register: DWARF_FP, offset } => {
+                self.frame_pointer.checked_add_signed(offset)?
+            }
             _ => return None,
         };
-        let rbp = match row.register(X86_64::RBP) {
-            Some(RegisterRule::Offset(offset)) => memory.peek(rsp.checked_add_signed(offset)?)?,
-            _ => self.rbp,
+        let saved_at = |offset| memory.peek(sp.checked_add_signed(offset)?);
+        let frame_pointer = match row.register(DWARF_FP) {
+            Some(RegisterRule::Offset(offset)) => saved_at(offset)?,
+            _ => self.frame_pointer,
         };
-        let is_outermost = matches!(row.register(X86_64::RA), Some(RegisterRule::Undefined));
-        Some(Self { rip: if is_outermost { NULL } else { memory.peek(rsp.checked_sub(8)?)? }, rsp, rbp })
-    }
-
-    /// Returns the caller of a frame that has so many bytes below its return address.
-    fn caller_above(self, bytes: u64, memory: &AddressSpace) -> Option<Self> {
-        let slot = self.rsp.checked_add(bytes)?;
-        Some(Self { rip: memory.peek(slot)?, rsp: slot + 8, ..self })
-    }
-
-    /// If this frame returns from a signal handler, returns the one that the signal has interrupted.
-    fn before_signal(self, memory: &AddressSpace) -> Option<Self> {
-        if memory.peek_bytes(self.rip, SIGRETURN.len()) != SIGRETURN {
-            return None;
-        }
-        let [rbp, .., rsp, rip] = memory.peek::<[u64; 7]>(self.rsp.checked_add(UCONTEXT_RBP)?)?;
-        Some(Self { rip, rsp, rbp })
+        let pc = match row.register(DWARF_RETURN_ADDRESS) {
+            Some(RegisterRule::Undefined) => NULL,
+            Some(RegisterRule::Offset(offset)) => saved_at(offset)?,
+            // It is still where the call has put it.
+            _ => self.link.or_else(|| saved_at(-8))?,
+        };
+        Some(Self { pc, sp, frame_pointer, link: None })
     }
 }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `mod.rs` | counts moments, and reports the processes |
 //! | `running.rs` | runs a thread to a breakpoint, a change of memory or the end of a step |
-//! | `watching.rs` | the debug registers for watched memory |
+//! | `watching.rs` | notices changes of watched memory |
 //! | `serving.rs` | answers requests during a stop |
 //! | `state.rs` | what is kept between stops |
 //!

@@ -9,19 +9,15 @@ use std::io;
 
 use nix::libc;
 use nix::sys::ptrace;
-use splitbrain_container::debug_link::DebugStopCause;
+use splitbrain_container::debug_link::{DebugStopCause, watched_words};
 use splitbrain_sys::ptrace::set_sigmask;
 
 use crate::abi::Address;
-use crate::debugger::watching::WatchRegisters;
+use crate::arch::{BREAKPOINT, BREAKPOINT_ADVANCE, BREAKPOINT_SI_CODE, BreakpointCode, SYSCALL};
 use crate::ids::{Tid, VirtualPid};
-use crate::instructions::{INT3, SYSCALL};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::{Resumption, Signal, Until, WaitStatus, blocked_signals, is_in_syscall, pending_signals};
-
-const PUSHF: u8 = 0x9c;
-const TRAP_FLAG: u64 = 1 << 8;
 
 impl Supervisor {
     /// Does what [`Self::run_thread`] promises.
@@ -45,7 +41,7 @@ impl Supervisor {
     /// Runs a thread to its next ptrace stop. Returns that, unless it is a trap of the debugger.
     fn run_observed(&mut self, tid: Tid, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
         let registers = Registers::of(tid)?;
-        let address = registers.0.rip;
+        let address = registers.pc();
         let until = if wanted.until == Until::Instruction { wanted.until } else { Until::Syscall };
         if wanted.signal != Signal::NONE {
             return self.run_code(tid, &registers, Resumption { until, ..wanted });
@@ -53,13 +49,13 @@ impl Supervisor {
         let is_rewound = self.tasks[tid]
             .interrupted
             .as_ref()
-            .is_some_and(|wait| wait.syscall.rewound().has_same_rip_and_rsp(&registers));
+            .is_some_and(|wait| wait.syscall.rewound().has_same_pc_and_sp(&registers));
         if is_in_syscall(tid) || registers.awaits_restart() {
-            self.debugger_mut().arrivals.insert(tid, registers.rewound().0.rip);
+            self.debugger_mut().arrivals.insert(tid, registers.syscall_address());
         } else if !is_rewound {
             self.stop_before_instruction(tid, address);
             self.debugger_mut().has_run_code = true;
-            // A single step over `syscall` would leave the trap flag in r11.
+            // A single step over a syscall may leave a trace in a register.
             if self.tasks.process_of(tid).memory.peek_bytes(address, SYSCALL.len()) != SYSCALL {
                 return self.run_code(tid, &registers, until.into());
             }
@@ -99,7 +95,7 @@ impl Supervisor {
         if let Some(stepping) = self.only_thread()
             && stepping != next
             && let Some((_, range)) = &self.debugger().plan.step
-            && self.registers_of(stepping).is_some_and(|registers| !range.contains(&registers.0.rip))
+            && self.registers_of(stepping).is_some_and(|registers| !range.contains(&registers.pc()))
         {
             self.stop_for_debugger(stepping, DebugStopCause::StepBlocked);
         }
@@ -116,14 +112,16 @@ impl Supervisor {
 
     /// Runs the program's own code, with the traps of the plan.
     fn run_code(&mut self, tid: Tid, before: &Registers, wanted: Resumption) -> io::Result<Option<WaitStatus>> {
-        let address = before.0.rip;
+        let address = before.pc();
         let plan = &self.debugger().plan;
         let is_stepping = wanted.until == Until::Instruction
             // A handler runs with a new signal mask.
             || wanted.signal != Signal::NONE
             || plan.breakpoints.contains_key(&address)
             || plan.step.as_ref().is_some_and(|(thread, _)| *thread == self.tasks[tid].virtual_tid.0);
-        let watch = WatchRegisters::set(tid, &plan.watched, if is_stepping { None } else { plan.guessed_breakpoint })?;
+        let (words, guessed) =
+            (Vec::from_iter(watched_words(&plan.watched)), if is_stepping { None } else { plan.guessed_breakpoint });
+        let traps = self.tasks[tid].control.add_debugger_traps(tid, words, guessed)?;
         let replaced = if is_stepping { Vec::new() } else { self.insert_breakpoints(tid) };
         let mask = if wanted.signal == Signal::NONE && wanted.until != Until::Instruction {
             unblock_traps(tid, before)?
@@ -132,19 +130,18 @@ impl Supervisor {
         };
         let until = if is_stepping { Until::Instruction } else { wanted.until };
         let status = self.run_to_ptrace_stop(tid, Resumption { until, ..wanted })?;
-        let Ok(mut registers) = Registers::of(tid) else { return Ok(Some(status)) };
+        let Ok(registers) = Registers::of(tid) else { return Ok(Some(status)) };
         self.remove_breakpoints(tid, &replaced);
-        let has_hit_spin = watch.clear()?;
-        if !is_stepping || registers.0.rip != address {
+        let has_hit_spin = self.tasks[tid].control.remove_debugger_traps(tid, &traps)?;
+        if !is_stepping || registers.pc() != address {
             self.debugger_mut().arrivals.remove(&tid);
         }
         let is_trap = status == WaitStatus::Stopped(tid, Signal::SIGTRAP);
         let is_ours = is_trap
             && wanted.until != Until::Instruction
             && match ptrace::getsiginfo(tid.as_pid())?.si_code {
-                libc::SI_KERNEL if replaced.iter().any(|(address, _)| address + 1 == registers.0.rip) => {
-                    registers.0.rip -= 1;
-                    registers.store(tid)?;
+                BREAKPOINT_SI_CODE if replaced.iter().any(|(at, _)| at + BREAKPOINT_ADVANCE == registers.pc()) => {
+                    registers.with_pc(registers.pc() - BREAKPOINT_ADVANCE).store(tid)?;
                     true
                 }
                 libc::TRAP_TRACE => is_stepping && !has_hit_spin,
@@ -154,7 +151,7 @@ impl Supervisor {
                 _ => false,
             };
         if is_ours && is_stepping {
-            self.hide_pushed_trap_flag(tid, address, &registers);
+            registers.hide_single_step(&self.tasks.process_of(tid).memory, address);
         }
         // Any other trap unblocks its signal also without a debugger.
         if let Some(mask) = mask
@@ -165,41 +162,30 @@ impl Supervisor {
         Ok((!is_ours).then_some(status))
     }
 
-    /// Returns the bytes that the breakpoints have replaced.
-    fn insert_breakpoints(&self, tid: Tid) -> Vec<(Address, u8)> {
+    /// Returns the code that the breakpoints have replaced.
+    fn insert_breakpoints(&self, tid: Tid) -> Vec<(Address, BreakpointCode)> {
         let memory = &self.tasks.process_of(tid).memory;
         let mut replaced = Vec::new();
         // In ascending order, no breakpoint changes the code of one that follows.
         for &address in self.debugger().plan.breakpoints.keys() {
             if self.is_active_breakpoint(tid, address)
                 && self.debugger().plan.guessed_breakpoint != Some(address)
-                && let Some(byte) = memory.peek::<u8>(address).filter(|byte| *byte != INT3)
+                && let Some(code) = memory.peek(address).filter(|code| *code != BREAKPOINT)
             {
-                memory.poke(address, &INT3);
-                replaced.push((address, byte));
+                memory.poke(address, &BREAKPOINT);
+                replaced.push((address, code));
             }
         }
         replaced
     }
 
-    fn remove_breakpoints(&self, tid: Tid, replaced: &[(Address, u8)]) {
+    fn remove_breakpoints(&self, tid: Tid, replaced: &[(Address, BreakpointCode)]) {
         let memory = &self.tasks.process_of(tid).memory;
-        for (address, byte) in replaced {
+        for (address, code) in replaced {
             // A JIT compiler may have replaced the code.
-            if memory.peek(*address) == Some(INT3) {
-                memory.poke(*address, byte);
+            if memory.peek(*address) == Some(BREAKPOINT) {
+                memory.poke(*address, code);
             }
-        }
-    }
-
-    /// A later `popf` would turn single steps on again, as when Go preempts a goroutine.
-    fn hide_pushed_trap_flag(&self, tid: Tid, executed: Address, Registers(after): &Registers) {
-        let memory = &self.tasks.process_of(tid).memory;
-        if after.rip == executed.wrapping_add(1)
-            && memory.peek(executed) == Some(PUSHF)
-            && let Some(flags) = memory.peek::<u64>(after.rsp)
-        {
-            memory.poke(after.rsp, &(flags & !TRAP_FLAG));
         }
     }
 }

@@ -4,12 +4,11 @@ use std::path::Path;
 
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, DebugStopCause, StoppedThread};
 use splitbrain_container::{NamedFrame, RawPath};
-use splitbrain_sys::ptrace::vector_registers;
 
 use crate::abi::Address;
-use crate::code::unwind::{FrameRegisters, Unwinder};
+use crate::arch::{FrameRegisters, float_registers, length_of_last_instruction};
+use crate::code::unwind::Unwinder;
 use crate::ids::Tid;
-use crate::instructions::length_of_last_instruction;
 use crate::machine::paths::LastLink;
 use crate::maps::{code_mappings, mappings_in};
 use crate::process::proc_text;
@@ -23,7 +22,7 @@ impl Supervisor {
     /// Reports a stop, and returns when the debugger has a new plan.
     pub(super) fn stop_for_debugger(&mut self, tid: Tid, cause: DebugStopCause) {
         let thread = self.tasks[tid].virtual_tid.0;
-        let address = self.registers_of(tid).map_or(0, |registers| registers.0.rip);
+        let address = self.registers_of(tid).map_or(0, |registers| registers.pc());
         self.debugger().send(&DebugReport::Stopped(DebugStop {
             moment: self.debugger().moment,
             thread,
@@ -72,12 +71,13 @@ impl Supervisor {
 
     fn stopped_thread(&self, tid: Tid) -> Option<StoppedThread> {
         let name = proc_text(&format!("/proc/{tid}/comm")).unwrap_or_default();
-        let mut float_registers = vector_registers(tid.as_pid()).ok()?;
-        float_registers.truncate(size_of::<nix::libc::user_fpregs_struct>());
+        let (registers, float_registers) = (self.registers_of(tid)?, float_registers(tid).ok()?);
         Some(StoppedThread {
             id: self.tasks[tid].virtual_tid.0,
             description: format!("{} {}", name.trim_end(), self.describe_thread(tid)),
-            registers: self.registers_of(tid)?.to_words(),
+            pc: registers.pc(),
+            gdb_packet: registers.gdb_packet(&float_registers),
+            registers: registers.to_words(),
             float_registers,
         })
     }
@@ -111,7 +111,7 @@ impl Supervisor {
 
     fn frames_of_writer(&self, tid: Tid) -> Vec<NamedFrame> {
         let Some(registers) = self.registers_of(tid) else { return Vec::new() };
-        let frame = FrameRegisters { rip: registers.0.rip.saturating_sub(1), ..FrameRegisters::of(&registers) };
+        let frame = FrameRegisters { pc: registers.pc().saturating_sub(1), ..registers.frame() };
         let mut files = self.debugger().code.borrow_mut();
         named_frames(&Unwinder::new(self.tasks[tid].pid, &self.tasks.process_of(tid).memory, &mut files).unwind(frame))
     }

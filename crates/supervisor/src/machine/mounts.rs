@@ -7,7 +7,7 @@ use std::path::Path;
 use nix::libc;
 use splitbrain_container::FOLDER_OF_NODES;
 
-use crate::abi::{PAGE_BYTES, Plain as _, Statfs};
+use crate::abi::{FILE_BLOCK_BYTES, Plain as _, Statfs};
 use crate::machine::MEMORY_BYTES;
 
 const DISK_BYTES: u64 = 256 << 30;
@@ -93,10 +93,10 @@ impl Mount {
     /// A tenth of each file system is in use, whatever the node writes.
     pub fn statfs(&self) -> Statfs {
         const ST_VALID: u64 = 0x20;
-        let (blocks, files) = (self.bytes / PAGE_BYTES, self.bytes / PAGE_BYTES / 4);
+        let (blocks, files) = (self.bytes / FILE_BLOCK_BYTES, self.bytes / FILE_BLOCK_BYTES / 4);
         Statfs {
             f_type: self.magic.cast_unsigned(),
-            f_bsize: PAGE_BYTES,
+            f_bsize: FILE_BLOCK_BYTES,
             f_blocks: blocks,
             f_bfree: blocks / 10 * 9,
             f_bavail: blocks / 10 * 9,
@@ -104,7 +104,7 @@ impl Mount {
             f_ffree: files / 10 * 9,
             f_fsid: self.id,
             f_namelen: 255,
-            f_frsize: PAGE_BYTES,
+            f_frsize: FILE_BLOCK_BYTES,
             f_flags: ST_VALID | libc::ST_NOATIME,
             ..Statfs::zeroed()
         }

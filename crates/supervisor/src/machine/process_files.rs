@@ -6,7 +6,7 @@ use std::fs;
 use nix::libc;
 use splitbrain_container::SERVER_CAPABILITIES;
 
-use crate::abi::PAGE_BYTES;
+use crate::abi::page_bytes;
 use crate::descriptors::open_fds;
 use crate::exec::moved_stack_start;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -21,9 +21,8 @@ use crate::time::{CLOCK_TICK, SECOND, UPTIME_SECONDS};
 use crate::wait::WaitReason;
 
 /// The size and the RSS of every process. The real ones depend on the host.
-const VIRTUAL_PAGES: u64 = 65_536;
-const RESIDENT_PAGES: u64 = 4_096;
-const PAGE_KIB: u64 = PAGE_BYTES / 1_024;
+const VIRTUAL_BYTES: u64 = 256 << 20;
+const RESIDENT_BYTES: u64 = 16 << 20;
 
 /// The entries that the kernel provides as they are.
 const OF_KERNEL: [&str; 11] =
@@ -59,9 +58,9 @@ const FILES: [(&str, Compute); 17] = [
     ("mounts", |_, _, _| mounts()),
     ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
     ("smaps", |it, task, _| mappings(it, task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
-    ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_PAGES * PAGE_KIB))),
+    ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_BYTES / 1_024))),
     ("stat", |it, task, real| it.stat_line(task, &read(real, "stat")).unwrap_or_default()),
-    ("statm", |_, _, _| format!("{VIRTUAL_PAGES} {RESIDENT_PAGES} 0 0 0 {RESIDENT_PAGES} 0\n")),
+    ("statm", |_, _, _| format!("{} {1} 0 0 0 {1} 0\n", VIRTUAL_BYTES / page_bytes(), RESIDENT_BYTES / page_bytes())),
     ("status", |it, task, real| read(real, "status").lines().filter_map(|line| it.status_line(task, line)).collect()),
     ("uid_map", |_, _, _| ID_MAP.to_owned()),
 ];
@@ -180,8 +179,8 @@ impl Supervisor {
             18 => (20 + nice).to_string(),
             19 => nice.to_string(),
             22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string(),
-            23 => (VIRTUAL_PAGES * PAGE_BYTES).to_string(),
-            24 => RESIDENT_PAGES.to_string(),
+            23 => VIRTUAL_BYTES.to_string(),
+            24 => (RESIDENT_BYTES / page_bytes()).to_string(),
             25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
             28 => moved_stack_start(field.parse().unwrap_or(0)).to_string(),
             // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
@@ -199,7 +198,7 @@ impl Supervisor {
     /// Returns `None` for a line that only some kernels have.
     fn status_line(&self, task: Task, line: &str) -> Option<String> {
         let (name, value) = line.split_once(":\t")?;
-        let kib = |pages: u64| format!("{:>8} kB", pages * PAGE_KIB);
+        let kib = |bytes: u64| format!("{:>8} kB", bytes / 1_024);
         let (emulated_id, server_capabilities) = (self.emulated_id(), SERVER_CAPABILITIES.bits());
         let value = match name {
             "Uid" | "Gid" if emulated_id.is_some() => format!("{0}\t{0}\t{0}\t{0}", emulated_id?),
@@ -212,8 +211,8 @@ impl Supervisor {
             "State" => self.state_of(task).to_owned(),
             "PPid" => self.virtual_parent(task.pid).to_string(),
             "Tgid" | "Pid" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" => self.translate_pid(value.rsplit('\t').next()?),
-            "VmPeak" | "VmSize" => kib(VIRTUAL_PAGES),
-            "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_PAGES),
+            "VmPeak" | "VmSize" => kib(VIRTUAL_BYTES),
+            "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_BYTES),
             "VmLck" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" | "VmSwap" => kib(0),
             "Cpus_allowed" => "1".to_owned(),
             "TracerPid" | "Cpus_allowed_list" | "voluntary_ctxt_switches" | "nonvoluntary_ctxt_switches" => {

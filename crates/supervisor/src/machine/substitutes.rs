@@ -37,7 +37,8 @@ impl Supervisor {
             syscall.replaced_by(libc::SYS_memfd_create, [self.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
         } else {
             let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
-            syscall.replaced_by(libc::SYS_open, [self.scratch_string(tid, "/tmp"), flags, 0o600, 0, 0, 0])
+            let path = self.scratch_string(tid, "/tmp");
+            syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
         };
         on_success(create, move |supervisor, fd| {
             // After an error the program finds an empty file, and can report that itself.

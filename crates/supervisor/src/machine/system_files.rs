@@ -9,6 +9,7 @@ use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, NodeUser, RESOLV_CONF};
 use splitbrain_core::base::Draw;
 use splitbrain_core::wire::assertion::ASSERTIONS_FILE;
 
+use crate::arch;
 use crate::ids::Tid;
 use crate::machine::ipc_ids::IpcKind;
 use crate::machine::substitutes::uuid_line;
@@ -128,7 +129,7 @@ const FILES: &[(&str, Source)] = &[
     ("sys/block/sda/queue/rotational", Fixed("0")),
     ("sys/block/sda/stat", Fixed("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0")),
     ("sys/dev/block/8:0", Link(|_, _| "../../block/sda".to_owned())),
-    ("sys/devices/system/clocksource/clocksource0/current_clocksource", Fixed("tsc")),
+    ("sys/devices/system/clocksource/clocksource0/current_clocksource", Fixed(arch::CLOCK_SOURCE)),
     ("sys/devices/system/cpu/cpu0/topology/core_id", Fixed("0")),
     ("sys/devices/system/cpu/cpu0/topology/core_siblings", Fixed("1")),
     ("sys/devices/system/cpu/cpu0/topology/core_siblings_list", Fixed("0")),
@@ -162,25 +163,7 @@ const INTERFACES: &str = "sys/class/net";
 const CGROUPS: &str = "#subsys_name\thierarchy\tnum_cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\ncpuacct\t0\t1\t1\n\
     blkio\t0\t1\t1\nmemory\t0\t1\t1\npids\t0\t1\t1";
 
-/// One CPU at the rate of the virtual TSC. It lists the features of x86-64-v2 and v3 that the host has,
-/// since programs choose their code by them.
-static CPUINFO: LazyLock<String> = LazyLock::new(|| {
-    macro_rules! detected {
-        ($($feature:tt => $flag:literal),*) => {
-            [$(if is_x86_feature_detected!($feature) { concat!(" ", $flag) } else { "" }),*].concat()
-        };
-    }
-    let optional = detected!("sse3" => "pni", "ssse3" => "ssse3", "cmpxchg16b" => "cx16", "sse4.1" => "sse4_1",
-        "sse4.2" => "sse4_2", "popcnt" => "popcnt", "aes" => "aes", "pclmulqdq" => "pclmulqdq", "xsave" => "xsave",
-        "avx" => "avx", "f16c" => "f16c", "fma" => "fma", "lzcnt" => "abm", "bmi1" => "bmi1", "avx2" => "avx2",
-        "bmi2" => "bmi2");
-    format!(
-        "processor\t: 0\nvendor_id\t: splitbrain\ncpu family\t: 6\nmodel\t\t: 0\nmodel name\t: Virtual CPU\nstepping\t: 0\n\
-         cpu MHz\t\t: 2000.000\ncache size\t: 4096 KB\nphysical id\t: 0\nsiblings\t: 1\ncore id\t\t: 0\ncpu cores\t: 1\n\
-         flags\t\t: fpu tsc cx8 cmov mmx fxsr sse sse2 syscall lm constant_tsc nonstop_tsc lahf_lm{optional}\n\
-         bogomips\t: 4000.00\ncache_alignment\t: 64\n\n"
-    )
-});
+static CPUINFO: LazyLock<String> = LazyLock::new(arch::cpuinfo);
 
 /// Returns whether a directory of the host, directly below the root, has some virtual files.
 pub fn has_virtual_files(directory: &str) -> bool {

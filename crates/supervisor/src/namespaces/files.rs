@@ -11,6 +11,7 @@ use splitbrain_container::EmulatedMounts;
 
 use crate::action::Handled;
 use crate::action::SyscallAction::{PassThrough, Return};
+use crate::arch;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Pid, Tid};
 use crate::machine::mounts::PRIVATE;
@@ -113,14 +114,14 @@ pub fn redirect(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[Pat
 
 /// Refuses to link or rename across mounts, and to remove or rename a mount point.
 fn check_mount_points(map: &PathMap, number: i64, paths: &[PathArgument]) -> Result<(), Errno> {
-    let is_link = [libc::SYS_link, libc::SYS_linkat].contains(&number);
-    let is_rename = [libc::SYS_rename, libc::SYS_renameat, libc::SYS_renameat2].contains(&number);
+    let is_link = [arch::SYS_link, libc::SYS_linkat].contains(&number);
+    let is_rename = [arch::SYS_rename, libc::SYS_renameat, libc::SYS_renameat2].contains(&number);
     if let [old, new] = paths
         && crosses_mounts(map, &old.resolved, &new.resolved, is_link)
     {
         return Err(Errno::XDEV);
     }
-    let removes = is_rename || [libc::SYS_rmdir, libc::SYS_unlinkat].contains(&number);
+    let removes = is_rename || [arch::SYS_rmdir, libc::SYS_unlinkat].contains(&number);
     let is_mount_point = |path: &Path| map.mount_point_of(path) == Some(path);
     if removes && paths.iter().any(|path| is_mount_point(&path.resolved.in_node)) { Err(Errno::BUSY) } else { Ok(()) }
 }

@@ -30,6 +30,7 @@ pub mod user;
 use nix::libc::*;
 
 use crate::action::SyscallAction;
+use crate::arch::{SYS_chown, SYS_lchown};
 use crate::ids::Tid;
 use crate::namespaces::staging::KernelCall;
 use crate::registers::{Registers, failure};

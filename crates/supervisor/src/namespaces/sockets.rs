@@ -56,7 +56,9 @@ fn short_path(supervisor: &Supervisor, call: &mut KernelCall, path: &ResolvedPat
     }
     let (directory, name) = path.on_host.parent().zip(path.on_host.file_name()).ok_or(Errno::NOENT)?;
     let directory = call.stage_string(supervisor, directory.as_os_str().as_bytes())?;
-    let fd = supervisor.inject(call.tid)?.syscall(libc::SYS_open, &[directory, libc::O_PATH as u64])?;
+    let fd = supervisor
+        .inject(call.tid)?
+        .syscall(libc::SYS_openat, &[libc::AT_FDCWD as u64, directory, libc::O_PATH as u64])?;
     call.release_at_exit(libc::SYS_close, [fd, 0]);
     let short = [format!("/dev/fd/{fd}/").as_bytes(), name.as_bytes()].concat();
     if fits(&short) { Ok(short) } else { Err(Errno::NAMETOOLONG) }

@@ -27,6 +27,7 @@ impl Probe<'_> {
     /// Proves that an interrupted thread is in a cycle, and leads it to the least state at the anchor. Its registers
     /// must recur within `max_hits`.
     pub fn prove(&mut self, max_hits: usize) -> Result<Cycle, ProbeEnd> {
+        self.supervisor.leave_atomic(self.tid)?;
         let address = self.state()?.general[0];
         let cycle = self.find_cycle_on(&[address], max_hits)?;
         let start = Landmark { count: cycle.states.len(), address };

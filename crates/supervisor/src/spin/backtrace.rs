@@ -16,11 +16,11 @@ use splitbrain_logs::running_frame_in;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask};
 
 use crate::abi::Address;
+use crate::arch::{RED_ZONE, SYSCALL};
 use crate::code::symbols::{function_at, loaded_function};
 use crate::ids::Tid;
-use crate::instructions::SYSCALL;
 use crate::memory::AddressSpace;
-use crate::registers::{RED_ZONE, Registers};
+use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::{WaitStatus, wait_for};
 use crate::watchdog::Trigger;
@@ -60,14 +60,14 @@ impl Supervisor {
             {
             }
         }
-        Ok(line.map(|line| format!("at {line}")).or_else(|| function_at(pid, registers.0.rip)))
+        Ok(line.map(|line| format!("at {line}")).or_else(|| function_at(pid, registers.pc())))
     }
 
     /// Makes a thread fork, and leaves it as it was. Returns the child, which is stopped. The child has no exit signal,
     /// so an ordinary `wait` does not see it.
     fn fork_thread(&self, tid: Tid, registers: Registers) -> io::Result<Option<Tid>> {
         let instruction = self.tasks[tid].last_syscall_address;
-        let is_usable = self.tasks.process_of(tid).memory.peek_bytes(instruction, 2) == SYSCALL;
+        let is_usable = self.tasks.process_of(tid).memory.peek(instruction) == Some(SYSCALL);
         // A `SIGSTOP` cannot be blocked, and the kernel restarts an interrupted syscall only from this stop.
         let has_stop_pending =
             self.spin.interrupted.contains(&tid) || !self.tasks.process_of(tid).expired_timers.is_empty();
@@ -76,9 +76,7 @@ impl Supervisor {
         }
         let mask = sigmask(tid.as_pid())?;
         set_sigmask(tid.as_pid(), u64::MAX)?;
-        let mut call = registers.returning(libc::SYS_clone).with_args([0; 6]);
-        call.0.rip = instruction;
-        call.store(tid)?;
+        registers.with_args([0; 6]).about_to_call(libc::SYS_clone, instruction).store(tid)?;
         let (mut child, mut syscall_stops) = (None, 0);
         while syscall_stops < 2 {
             ptrace::syscall(tid.as_pid(), None)?;
@@ -105,11 +103,9 @@ impl Supervisor {
     fn running_line(&self, copy: Tid, mut registers: Registers, dump: StackDump) -> io::Result<Option<String>> {
         let memory = AddressSpace::open(copy.as_pid())?;
         if let StackDump::Python(function) = dump {
-            // A function expects its return address on a stack that was aligned to 16 bytes.
-            let message = (registers.0.rsp - RED_ZONE) / 16 * 16 - 16;
+            let message = (registers.sp() - RED_ZONE) / 16 * 16 - 16;
             memory.poke_bytes(message, b"spinning\0");
-            registers = registers.returning(0).with_arg(0, message);
-            (registers.0.rip, registers.0.rsp) = (function, message - 8);
+            registers = registers.returning(0).with_arg(0, message).calling(function, message);
         }
         registers.store(copy)?;
         ptrace::syscall(copy.as_pid(), matches!(dump, StackDump::Go).then_some(SIGQUIT))?;

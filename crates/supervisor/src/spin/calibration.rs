@@ -126,7 +126,7 @@ impl Supervisor {
         let pause = self.sample_work(tid, &repeated);
         self.tasks.process_of_mut(tid).schedule_sample();
         match pause {
-            Some(until) => self.throttle(tid, repeated, Stop::SyscallExit, until, 0),
+            Some(until) => self.throttle(tid, repeated, Stop::SyscallExit, until, repeated.result()),
             None => repeated.store(tid)?,
         }
         Ok(if pause.is_some() { Sequel::EndTurn } else { Sequel::Resume })
@@ -141,13 +141,11 @@ impl Supervisor {
         if is_due { self.sample_work(tid, syscall) } else { None }
     }
 
-    fn sample_work(&mut self, tid: Tid, Registers(registers): &Registers) -> Option<Nanoseconds> {
+    fn sample_work(&mut self, tid: Tid, registers: &Registers) -> Option<Nanoseconds> {
         let process = self.tasks.process_of_mut(tid);
-        let libc::user_regs_struct { rbx, rbp, r12, r13, r14, r15, rsp, .. } = *registers;
-        // Go calls the vDSO on another stack.
-        let stack = if process.is_go { r12 } else { rsp };
+        let stack = if process.is_go { registers.goroutine_sp() } else { registers.sp() };
         let top = process.memory.peek_bytes(stack, SAMPLED_STACK_BYTES);
-        let mut sample = [rbx, rbp, r12, r13, r14, r15].map(|value| value as u32).to_vec();
+        let mut sample: Vec<_> = registers.callee_saved().into_iter().map(|value| value as u32).collect();
         sample.extend(top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
         process.spin.calibration.add(stack, sample).map(|pause| self.clock.deadline_in(pause))
     }

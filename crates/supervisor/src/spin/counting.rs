@@ -3,7 +3,7 @@
 //! In an interpreter all code passes that place, so a hit alone says nothing. After many hits without a syscall the
 //! thread is observed, and the process remembers a loop that waits. A thread that repeats such a loop pauses.
 //!
-//! The breakpoints are `int3`, because debug registers are few, and make each stop of each thread slower.
+//! The breakpoints are instructions, because debug registers are few, and make each stop of each thread slower.
 
 use std::io;
 use std::rc::Rc;
@@ -12,9 +12,9 @@ use nix::libc;
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::wire::loops::LoopLocation;
 
-use crate::abi::Address;
+use crate::abi::{Address, Plain as _};
+use crate::arch::{BREAKPOINT, BreakpointCode};
 use crate::ids::{Pid, Tid};
-use crate::instructions::INT3;
 use crate::maps::code_mappings;
 use crate::registers::Registers;
 use crate::spin::probe::ProbeEnd;
@@ -76,11 +76,13 @@ impl Supervisor {
         }
         let process = &mut self.tasks[pid];
         for (&address, breakpoint) in process.spin.counting.breakpoints.iter_mut().filter(|it| it.1.is_set != is_set) {
-            let (old, new) = if is_set { (breakpoint.code[0], INT3) } else { (INT3, breakpoint.code[0]) };
+            let replaced = BreakpointCode::decode(&breakpoint.code);
+            let (old, new) = if is_set { (replaced, BREAKPOINT) } else { (BREAKPOINT, replaced) };
             // A JIT compiler may have yet to write the code, or may have replaced it.
             let code = process.memory.peek_bytes(address, breakpoint.code.len());
-            let is_same = || code.iter().zip(breakpoint.code).all(|(byte, known)| [known, INT3].contains(byte));
-            let is_changed = code.first() == Some(&old) && (!is_set || is_same());
+            let mut pairs = code.chunks(BREAKPOINT.len()).zip(breakpoint.code.chunks(BREAKPOINT.len()));
+            let is_changed =
+                code.starts_with(&old) && (!is_set || pairs.all(|(it, known)| it == known || it == BREAKPOINT));
             if is_changed {
                 process.memory.poke(address, &new);
             }
@@ -90,7 +92,7 @@ impl Supervisor {
 
     /// Handles the hit of a loop's breakpoint. `registers` are those before it.
     pub fn on_loop_breakpoint(&mut self, tid: Tid, registers: Registers) -> io::Result<Sequel> {
-        let (pid, anchor) = (self.tasks[tid].pid, registers.0.rip);
+        let (pid, anchor) = (self.tasks[tid].pid, registers.pc());
         registers.store(tid)?;
         let spin = &mut self.tasks[tid].spin;
         if spin.phase == LoopPhase::Waiting {

@@ -7,7 +7,7 @@
 //!   counter (PEP 509).
 //! - Python 2 counts how often a thread has offered the GIL to others.
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, MIN_PAGE_BYTES};
 use crate::spin::snapshot::Difference;
 
 /// How far before a cache its code object may begin.
@@ -70,14 +70,14 @@ fn is_in_bytecode(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -
         let start = object + basic_size.min(MAX_HEADER_BYTES);
         (start..start + ob_size * CODE_UNIT_BYTES).contains(&address) && read(name, 5) == b"code\0"
     };
-    let last_page = address / PAGE_BYTES;
-    (last_page.saturating_sub(MAX_CODE_PAGES)..=last_page).rev().map(|page| page * PAGE_BYTES).any(|page| {
+    let last_page = address / MIN_PAGE_BYTES;
+    (last_page.saturating_sub(MAX_CODE_PAGES)..=last_page).rev().map(|page| page * MIN_PAGE_BYTES).any(|page| {
         // An object begins with `ob_refcnt`, `ob_type` and `ob_size`.
-        let words = words_at(page, (address - page).min(PAGE_BYTES + 2 * WORD_BYTES));
+        let words = words_at(page, (address - page).min(MIN_PAGE_BYTES + 2 * WORD_BYTES));
         words.windows(3).enumerate().rev().any(|(index, head)| {
             let (object, ob_type, ob_size) = (page + index as u64 * WORD_BYTES, head[1], head[2]);
             let is_plausible = (1..1 << 24).contains(&ob_size)
-                && (PAGE_BYTES..1 << 56).contains(&ob_type)
+                && (MIN_PAGE_BYTES..1 << 56).contains(&ob_type)
                 && object + MAX_HEADER_BYTES + ob_size * CODE_UNIT_BYTES > address;
             is_plausible && covers(object, ob_type, ob_size)
         })

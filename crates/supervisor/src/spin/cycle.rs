@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, MIN_PAGE_BYTES};
 use crate::spin::probe::{CpuState, Probe, ProbeEnd};
 use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::state::LoopRuntime;
@@ -76,7 +76,7 @@ impl Probe<'_> {
                 let instruction = stepper.step(supervisor)?;
                 for address in instruction.accessed.into_iter().flatten().chain([instruction.position.stack]) {
                     pages.extend(
-                        [address, address.wrapping_add(MAX_OPERAND_BYTES - 1)].map(|it| it & !(PAGE_BYTES - 1)),
+                        [address, address.wrapping_add(MAX_OPERAND_BYTES - 1)].map(|it| it & !(MIN_PAGE_BYTES - 1)),
                     );
                 }
                 hits -= usize::from(stepper.next_address() == start);

@@ -71,6 +71,7 @@ impl Supervisor {
         let (pid, now, start) = (self.tasks[tid].pid, self.user_time_of(tid), thread_cpu_time());
         let (elapsed, last) = (now.saturating_sub(search.start), search.suspect.take());
         search.next_examination = now + elapsed / 2;
+        self.leave_atomic(tid)?;
         let max_window = if elapsed < LONG_EXAMINATION_AFTER { SHORT_WINDOW } else { MAX_WINDOW };
         let is_long_enough = |window: &[_]| anchor_of(window).is_some();
         let (wait, window) = self.observe_wait(tid, max_window, is_long_enough).inspect_err(|_| {

@@ -10,7 +10,8 @@
 
 use crate::ids::Tid;
 use crate::spin::pacing::{
-    GRACE, MAX_SHORT_TIMEOUT, READS_OF_A_POLLER, pauses_of_a_poller, polling_pause, prolongation, tsc_reads_per_pause,
+    GRACE, MAX_SHORT_TIMEOUT, READS_OF_A_POLLER, counter_reads_per_pause, pauses_of_a_poller, polling_pause,
+    prolongation,
 };
 use crate::spin::state::Idle;
 use crate::spin::syscall_loops::IDLE_SYSCALLS;
@@ -45,16 +46,16 @@ impl Supervisor {
         later.max(until)
     }
 
-    /// Counts a read of the TSC, and returns until when to pause the thread, if so. Pauses begin once the thread has
+    /// Counts a read of the CPU's counter, and returns until when to pause the thread, if so. Pauses begin once the thread has
     /// polled in the longest kind of busy step, because other threads then wake a second late.
-    pub fn pace_tsc_polling(&mut self, tid: Tid) -> Option<Nanoseconds> {
+    pub fn pace_counter_polling(&mut self, tid: Tid) -> Option<Nanoseconds> {
         let (now, spin) = (self.clock.now(), &mut self.tasks[tid].spin);
-        spin.tsc_reads += 1;
-        let is_due = spin.tsc_reads >= tsc_reads_per_pause(spin.idle.map(|idle| now - idle.since));
-        if !(is_due && (spin.polls_tsc || self.run_queue.is_at_longest_pause())) {
+        spin.counter_reads += 1;
+        let is_due = spin.counter_reads >= counter_reads_per_pause(spin.idle.map(|idle| now - idle.since));
+        if !(is_due && (spin.polls_counter || self.run_queue.is_at_longest_pause())) {
             return None;
         }
-        (spin.tsc_reads, spin.polls_tsc, spin.is_poller) = (0, true, true);
+        (spin.counter_reads, spin.polls_counter, spin.is_poller) = (0, true, true);
         Some(self.count_pause(tid, true))
     }
 
@@ -81,7 +82,7 @@ impl Supervisor {
 
     /// Notes that a thread has stopped at a syscall.
     pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
-        self.tasks[tid].spin.tsc_reads = 0;
+        self.tasks[tid].spin.counter_reads = 0;
         self.end_calibration(tid, number);
         if !IDLE_SYSCALLS.contains(&number) {
             (self.tasks[tid].spin.idle, self.tasks[tid].spin.lock_waits) = Default::default();

@@ -57,9 +57,9 @@ pub fn pauses_of_a_poller(known_states: usize) -> u64 {
 /// How often a poller may read the clock between two pauses.
 pub const READS_OF_A_POLLER: u64 = 100;
 
-/// Returns how often a thread may read the TSC before a pause, if it has been idle for so long. It may be timing its
+/// Returns how often a thread may read the CPU's counter before a pause, if it has been idle for so long. It may be timing its
 /// work, so a read costs at most the 100 µs that it does in the longest busy step.
-pub fn tsc_reads_per_pause(idle_for: Option<Nanoseconds>) -> u64 {
+pub fn counter_reads_per_pause(idle_for: Option<Nanoseconds>) -> u64 {
     idle_for.map_or(1_000, |time| READS_OF_A_POLLER.max(polling_pause(time) / (100 * MICROSECOND)))
 }
 

@@ -5,12 +5,12 @@ use std::io;
 
 use splitbrain_core::wire::supervisor::SpinLoop;
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, MIN_PAGE_BYTES};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::spin::cycle::Cycle;
-use crate::spin::probe::{MemoryScope, set_debug_registers};
+use crate::spin::probe::MemoryScope;
 use crate::spin::state::Site;
 use crate::state::{ExitReason, Supervisor};
 use crate::time::Nanoseconds;
@@ -40,7 +40,7 @@ impl Supervisor {
         }
         let site = Site { address: state[0], hits_left: SITE_HITS + 4 * cycle.states.len() };
         let is_set = self.tasks[tid].spin.site.is_some_and(|old| old.address == site.address)
-            || set_debug_registers(tid, &[], Some(site.address)).is_ok();
+            || self.set_debug_registers(tid, &[], Some(site.address)).is_ok();
         self.tasks[tid].spin.site = is_set.then_some(site);
         let has_changed_memory = match &cycle.touched_pages {
             Some(pages) => self.remember_touched_pages(tid, pages, state[1]),
@@ -85,7 +85,8 @@ impl Supervisor {
             spin.hot_memory = cycle.memory;
             return has_changed;
         }
-        let mut pages: Vec<_> = cycle.words.iter().chain([&stack]).map(|word| word / PAGE_BYTES * PAGE_BYTES).collect();
+        let mut pages: Vec<_> =
+            cycle.words.iter().chain([&stack]).map(|word| word / MIN_PAGE_BYTES * MIN_PAGE_BYTES).collect();
         if !spin.memory.is_empty() {
             pages.extend(spin.memory.changed_pages(&cycle.memory));
         }

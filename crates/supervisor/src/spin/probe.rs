@@ -7,17 +7,13 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use nix::libc;
-use splitbrain_sys::ptrace::vector_registers;
-
 use crate::abi::Address;
-use crate::debug_registers;
+use crate::arch::{GeneralRegisters, RED_ZONE, vector_registers};
 use crate::ids::Tid;
-use crate::registers::{RED_ZONE, Registers};
+use crate::registers::Registers;
 use crate::spin::cpython::without_bookkeeping;
 use crate::spin::pacing::QUICK_PROBE_AFTER;
 use crate::spin::snapshot::{Difference, MemorySnapshot, written_pages};
-use crate::spin::state::GeneralRegisters;
 use crate::state::Supervisor;
 use crate::tracing::{Signal, TraceEvent, Until, WaitStatus};
 use crate::watchdog::Trigger;
@@ -26,9 +22,7 @@ use crate::watchdog::Trigger;
 const MAX_CHANGING_WORDS: usize = 64;
 /// The most single steps from one hit to the next, on a host without debug registers.
 const MAX_STEPS_PER_HIT: usize = 10_000;
-/// The first two debug registers are for a probe.
-const SITE_REGISTER: usize = 2;
-/// How far below that the calls of CPython leave data behind.
+/// How far below the red zone the calls of CPython leave data behind.
 const DEAD_STACK_BYTES: u64 = 16 * 1024;
 
 /// Why a probe has ended without a proof.
@@ -113,7 +107,7 @@ impl<'a> Probe<'a> {
     /// Replaces the breakpoints of the probe by at most two others.
     pub fn set_breakpoints(&mut self, addresses: &[Address]) {
         self.breakpoints = addresses.to_vec();
-        self.has_debug_registers = set_debug_registers(self.tid, addresses, self.site()).is_ok();
+        self.has_debug_registers = self.supervisor.set_debug_registers(self.tid, addresses, self.site()).is_ok();
     }
 
     fn site(&self) -> Option<Address> {
@@ -148,8 +142,12 @@ impl<'a> Probe<'a> {
     pub fn step(&mut self) -> Result<Address, ProbeEnd> {
         self.run_to_trap(Until::Instruction)?;
         let registers = Registers::of(self.tid)?;
-        let address = registers.0.rip;
-        if registers.number() >= 0 || self.site() == Some(address) { Err(ProbeEnd::NoCycle) } else { Ok(address) }
+        let address = registers.pc();
+        if registers.has_stepped_over_syscall(self.tid) || self.site() == Some(address) {
+            Err(ProbeEnd::NoCycle)
+        } else {
+            Ok(address)
+        }
     }
 
     fn run_to_trap(&mut self, until: Until) -> Result<TraceEvent, ProbeEnd> {
@@ -169,10 +167,7 @@ impl<'a> Probe<'a> {
     }
 
     pub fn state(&self) -> Result<CpuState, ProbeEnd> {
-        Ok(CpuState {
-            general: general_registers(&Registers::of(self.tid)?),
-            vectors: vector_registers(self.tid.as_pid())?,
-        })
+        Ok(CpuState { general: Registers::of(self.tid)?.general(), vectors: vector_registers(self.tid)? })
     }
 
     pub fn word_at(&self, address: Address) -> Option<u64> {
@@ -198,17 +193,28 @@ impl<'a> Probe<'a> {
         let (own, foreign_site) =
             if self.is_at_site { (Vec::new(), None) } else { (self.breakpoints.clone(), self.site()) };
         // These fail if the host has no debug registers, or the thread has been killed.
-        let _ = set_debug_registers(self.tid, &[], None);
+        let _ = self.supervisor.set_debug_registers(self.tid, &[], None);
         let result = work(self.supervisor, foreign_site);
-        let _ = set_debug_registers(self.tid, &own, self.site());
+        let _ = self.supervisor.set_debug_registers(self.tid, &own, self.site());
         if result.is_ok() {
-            Registers::of(self.tid)?.past_debug_registers().store(self.tid)?;
+            self.supervisor.tasks[self.tid].control.pass_breakpoint(self.tid)?;
         }
         result
     }
 }
 
 impl Supervisor {
+    /// Makes a thread trap before it executes the instructions at these addresses, and at no others.
+    pub(super) fn set_debug_registers(
+        &mut self,
+        tid: Tid,
+        of_probe: &[Address],
+        site: Option<Address>,
+    ) -> nix::Result<()> {
+        self.tasks.thread(tid).ok_or(nix::Error::ESRCH)?;
+        self.tasks[tid].control.set_breakpoints(tid, of_probe, site)
+    }
+
     pub(super) fn snapshot_hot_pages(&self, tid: Tid) -> MemorySnapshot {
         let pages: Vec<_> = self.tasks.process_of(tid).spin.hot_pages.iter().copied().collect();
         MemorySnapshot::of(self.memory(tid), &pages)
@@ -240,40 +246,4 @@ impl Supervisor {
         }
         Some(VisibleChanges { words, has_bookkeeping })
     }
-}
-
-fn general_registers(Registers(all): &Registers) -> GeneralRegisters {
-    /// The status flags and the direction flag. The others show how the thread was stopped.
-    const PROGRAM_FLAGS: u64 = 0xcd5;
-    let libc::user_regs_struct {
-        rip,
-        rsp,
-        rax,
-        rbx,
-        rcx,
-        rdx,
-        rsi,
-        rdi,
-        rbp,
-        r8,
-        r9,
-        r10,
-        r11,
-        r12,
-        r13,
-        r14,
-        r15,
-        ..
-    } = *all;
-    [rip, rsp, rax, rbx, rcx, rdx, rsi, rdi, rbp, r8, r9, r10, r11, r12, r13, r14, r15, all.eflags & PROGRAM_FLAGS]
-}
-
-/// Makes a thread trap before it executes the instructions at these addresses, and at no others.
-pub fn set_debug_registers(tid: Tid, of_probe: &[Address], site: Option<Address>) -> nix::Result<()> {
-    let mut enabled = 0;
-    for (register, address) in of_probe.iter().copied().enumerate().chain(site.map(|site| (SITE_REGISTER, site))) {
-        debug_registers::write(tid, register, address)?;
-        enabled |= debug_registers::enable_bit(register);
-    }
-    debug_registers::write(tid, debug_registers::CONTROL, enabled)
 }

@@ -15,7 +15,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::discovery::LoopSearch;
 use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, probe_backoff};
-use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
+use crate::spin::probe::{MemoryScope, Probe, ProbeEnd};
 use crate::spin::state::Site;
 use crate::state::Supervisor;
 use crate::syscall_buffer::BufferedRun;
@@ -228,7 +228,7 @@ impl Supervisor {
 
     fn is_at_site(&self, tid: Tid) -> io::Result<bool> {
         let Some(site) = self.tasks[tid].spin.site else { return Ok(false) };
-        Ok(Registers::of(tid)?.0.rip == site.address)
+        Ok(Registers::of(tid)?.pc() == site.address)
     }
 
     /// Parks a thread that has hit its site, if it is in a cycle again.
@@ -250,7 +250,7 @@ impl Supervisor {
         *site = site.zip(hits_left.checked_sub(cost)).map(|(site, hits_left)| Site { hits_left, ..site });
         if site.is_none() {
             // This fails only if the thread has been killed.
-            let _ = set_debug_registers(tid, &[], None);
+            let _ = self.set_debug_registers(tid, &[], None);
         }
         self.after_probe(tid, end)
     }

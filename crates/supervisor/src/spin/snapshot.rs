@@ -1,9 +1,11 @@
 //! Copies of the memory that a process can write, and their differences.
+//!
+//! In `spin/`, a page has the least page size, whatever that of the host is.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
-use crate::abi::{Address, PAGE_BYTES};
+use crate::abi::{Address, MIN_PAGE_BYTES, page_bytes};
 use crate::ids::Tid;
 use crate::maps::mappings_in;
 use crate::memory::UserMemory;
@@ -14,7 +16,7 @@ const MAX_PAGES: usize = (32 << 20) / PAGE;
 const MAX_MAPPED_BYTES: u64 = 4 << 30;
 /// Longer buffers would come from `mmap`, and cost a fault for each page.
 const MAX_RUN_PAGES: usize = 16;
-const PAGE: usize = PAGE_BYTES as usize;
+const PAGE: usize = MIN_PAGE_BYTES as usize;
 const WORD: usize = size_of::<u64>();
 /// Whether an untouched page is resident depends on the host, so a missing page counts as this.
 static ZERO_PAGE: [u8; PAGE] = [0; PAGE];
@@ -34,7 +36,8 @@ pub struct Difference {
 impl MemorySnapshot {
     /// Copies pages, which must be in ascending order. Leaves out those that are no longer mapped.
     pub fn of(memory: UserMemory<'_>, pages: &[Address]) -> Self {
-        let runs = pages.chunk_by(|page, next| page + PAGE_BYTES == *next).flat_map(|run| run.chunks(MAX_RUN_PAGES));
+        let runs =
+            pages.chunk_by(|page, next| page + MIN_PAGE_BYTES == *next).flat_map(|run| run.chunks(MAX_RUN_PAGES));
         Self(runs.map(|run| (run[0], memory.read_prefix(run[0], run.len() * PAGE))).collect())
     }
 
@@ -84,17 +87,18 @@ pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
     if !(1..=MAX_MAPPED_BYTES).contains(&mapped_bytes) {
         return None;
     }
-    let pagemap = File::open(format!("/proc/{tid}/pagemap")).ok()?;
+    let (pagemap, page_bytes) = (File::open(format!("/proc/{tid}/pagemap")).ok()?, page_bytes());
     let (mut pages, mut buffer) = (Vec::new(), vec![0; ENTRIES_PER_READ as usize * WORD]);
     for mapping in mappings {
         let (is_shared, range) = (mapping.is_shared(), mapping.addresses);
-        for start in range.clone().step_by(ENTRIES_PER_READ as usize * PAGE) {
-            let count = ENTRIES_PER_READ.min((range.end - start) / PAGE_BYTES) as usize;
-            pagemap.read_exact_at(&mut buffer[..count * WORD], start / PAGE_BYTES * WORD as u64).ok()?;
+        for start in range.clone().step_by((ENTRIES_PER_READ * page_bytes) as usize) {
+            let count = ENTRIES_PER_READ.min((range.end - start) / page_bytes) as usize;
+            pagemap.read_exact_at(&mut buffer[..count * WORD], start / page_bytes * WORD as u64).ok()?;
             for index in 0..count {
                 let flags = buffer[index * WORD + WORD - 1];
                 if flags & PRESENT_OR_SWAPPED != 0 && (is_shared || flags & FILE_OR_SHARED == 0) {
-                    pages.push(start + (index * PAGE) as u64);
+                    let page = start + index as u64 * page_bytes;
+                    pages.extend((page..page + page_bytes).step_by(PAGE));
                 }
             }
             if pages.len() > MAX_PAGES {
@@ -112,7 +116,7 @@ mod tests {
     /// Returns a snapshot of runs, each given by its first page and the first byte of each of its pages.
     fn snapshot(runs: &[(u64, &[u8])]) -> MemorySnapshot {
         let bytes = |firsts: &[u8]| firsts.iter().flat_map(|first| [&[*first], &ZERO_PAGE[1..]].concat()).collect();
-        MemorySnapshot(runs.iter().map(|(page, firsts)| (page * PAGE_BYTES, bytes(firsts))).collect())
+        MemorySnapshot(runs.iter().map(|(page, firsts)| (page * MIN_PAGE_BYTES, bytes(firsts))).collect())
     }
 
     #[test]
@@ -124,7 +128,7 @@ mod tests {
     #[test]
     fn changed_new_and_lost_pages_differ() {
         let (old, new) = (snapshot(&[(1, &[1, 2, 3])]), snapshot(&[(2, &[2, 4]), (7, &[5])]));
-        let found: Vec<_> = old.differences(&new).map(|it| (it.address / PAGE_BYTES, it.old, it.new)).collect();
+        let found: Vec<_> = old.differences(&new).map(|it| (it.address / MIN_PAGE_BYTES, it.old, it.new)).collect();
         assert_eq!(found, [(1, 1, 0), (3, 3, 4), (7, 0, 5)]);
         assert_eq!(old.changed_pages(&new).collect::<Vec<_>>(), [0x1000, 0x3000, 0x7000]);
     }

@@ -12,15 +12,13 @@ use splitbrain_core::wire::loops::{FoundLoop, KnownLoop};
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::abi::Address;
+use crate::arch::GeneralRegisters;
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
 use crate::spin::pacing::CheckSchedule;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::waiting::WaitLoop;
 use crate::time::Nanoseconds;
-
-/// The general-purpose registers that a loop can change. The instruction pointer is first, then the stack pointer.
-pub type GeneralRegisters = [u64; 18];
 
 #[derive(Default)]
 pub struct NodeSpin {
@@ -154,10 +152,10 @@ pub struct ThreadSpin {
     pub last_whole_lap: Option<Nanoseconds>,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
-    /// How often it has read the TSC since its last intercepted syscall or pause.
-    pub tsc_reads: u64,
+    /// How often it has read the CPU's counter since its last intercepted syscall or pause.
+    pub counter_reads: u64,
     /// Whether it has once been paused for that.
-    pub polls_tsc: bool,
+    pub polls_counter: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.
     pub check_at: Option<Nanoseconds>,
     pub last_full_check: Nanoseconds,

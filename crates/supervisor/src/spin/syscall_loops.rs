@@ -7,6 +7,7 @@
 use nix::libc;
 
 use crate::action::SyscallAction::{self, Block, Execute, PassAs, PassThrough, Return, Throttle};
+use crate::arch;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
@@ -24,7 +25,7 @@ const FREE_LOOKUPS: u64 = 100;
 /// These may be part of any loop. `idling.rs` paces the loops that only read the clock.
 pub const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 /// These read files, unless the supervisor itself answers them.
-const FILE_WORK: [i64; 4] = [libc::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
+const FILE_WORK: [i64; 4] = [arch::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
 
 impl SyscallLoop {
     fn is_paced(&self) -> bool {
@@ -92,7 +93,7 @@ impl Supervisor {
     }
 
     fn pace_event_loop(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
-        let is_epoll = [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&syscall.number());
+        let is_epoll = [arch::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&syscall.number());
         let is_event_loop = is_epoll && !self.tasks.process_of(tid).is_go;
         let thread = &mut self.tasks[tid];
         match action {
@@ -111,7 +112,7 @@ impl Supervisor {
     /// Returns whether a syscall asks about the same path as the ones before it.
     fn repeats_lookup(&mut self, tid: Tid, syscall: &Registers) -> bool {
         let address = match syscall.number() {
-            libc::SYS_access | libc::SYS_stat | libc::SYS_lstat => syscall.args()[0],
+            arch::SYS_access | arch::SYS_stat | arch::SYS_lstat => syscall.args()[0],
             libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => syscall.args()[1],
             _ => {
                 self.tasks[tid].spin.syscall_loop.lookups = 0;

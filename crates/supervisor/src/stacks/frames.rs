@@ -5,9 +5,10 @@ use std::path::Path;
 use splitbrain_container::{NamedFrame, Suspicion, ThreadStack};
 
 use crate::abi::{Address, NULL};
+use crate::arch::FrameRegisters;
 use crate::code::debug_info::SourcePlace;
 use crate::code::file::CodeFile;
-use crate::code::unwind::{FrameCode, FrameRegisters, MAX_FRAMES, Unwinder};
+use crate::code::unwind::{FrameCode, MAX_FRAMES, Unwinder};
 use crate::ids::VirtualPid;
 
 /// The state of a thread or goroutine, if the owner of the lock is unknown.
@@ -90,10 +91,11 @@ pub fn goroutines(process: VirtualPid, unwinder: &mut Unwinder<'_>) -> Vec<Threa
     let [list, length] = all.unwrap_or_default();
     for index in 0..length.min(MAX_GOROUTINES) {
         let goroutine = memory.peek::<Address>(list.wrapping_add(8 * index)).unwrap_or(NULL);
-        let Some([NULL, rsp, rip]) = memory.peek::<[u64; 3]>(goroutine.wrapping_add(GOROUTINE_THREAD)) else {
+        let Some([NULL, sp, pc]) = memory.peek::<[u64; 3]>(goroutine.wrapping_add(GOROUTINE_THREAD)) else {
             continue;
         };
-        let frames = named_frames(&unwinder.unwind(FrameRegisters { rip: rip.saturating_sub(1), rsp, rbp: NULL }));
+        let frame = FrameRegisters { pc: pc.saturating_sub(1), sp, frame_pointer: NULL, link: None };
+        let frames = named_frames(&unwinder.unwind(frame));
         if frames.first().is_some_and(|frame| frame.function.as_deref() == Some("runtime.gopark")) {
             let (state, suspicion) =
                 if is_locking(&frames) { (WAITS_FOR_LOCK, Suspicion::Locked) } else { ("waits", Suspicion::None) };

@@ -11,7 +11,7 @@ use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
 use splitbrain_sys::ptrace::siginfo;
 
 use crate::abi::{Plain as _, Siginfo};
-use crate::code::unwind::{FrameRegisters, Unwinder};
+use crate::code::unwind::Unwinder;
 use crate::ids::{Pid, Tid};
 use crate::process::{has_handler, is_ignored, proc_text};
 use crate::registers::Registers;
@@ -124,9 +124,9 @@ impl Supervisor {
     }
 
     fn stack_of(&self, tid: Tid, mut suspicion: Suspicion, unwinder: &mut Unwinder<'_>) -> ThreadStack {
-        // In a syscall, `rip` is already past the instruction.
+        // In a syscall, the program counter is already past the instruction.
         let registers = self.registers_of(tid).map(|it| if it.number() < 0 { it } else { it.rewound() });
-        let frames = registers.map(|it| named_frames(&unwinder.unwind(FrameRegisters::of(&it)))).unwrap_or_default();
+        let frames = registers.map(|it| named_frames(&unwinder.unwind(it.frame()))).unwrap_or_default();
         let mut state = self.describe_thread(tid);
         if is_locking(&frames) && self.waits_for_wakeup(tid) {
             suspicion = suspicion.max(Suspicion::Locked);
@@ -161,12 +161,12 @@ fn describe_crash(pid: Pid, tid: Tid, signal: Signal) -> Option<String> {
     }
     // A fault has `si_addr` in place of the sender.
     let address = u64::from(info.si_uid) << 32 | u64::from(info.si_pid.cast_unsigned());
-    let Registers(registers) = Registers::of(tid).ok()?;
+    let registers = Registers::of(tid).ok()?;
     let has_address = signal == Signal::SIGSEGV && info.si_code > libc::SI_USER && info.si_code != libc::SI_KERNEL;
     // Other addresses are left out, because they are random on some hosts.
     let cause = if has_address && address < NEAR_BYTES {
         format!(" (address {address:#x})")
-    } else if has_address && address != registers.rip && address.abs_diff(registers.rsp) < NEAR_BYTES {
+    } else if has_address && address != registers.pc() && address.abs_diff(registers.sp()) < NEAR_BYTES {
         " (probably a stack overflow)".to_owned()
     } else {
         String::new()

@@ -1,4 +1,4 @@
-//! Sets `int3` breakpoints in the code of a process that has several threads, and handles their hits.
+//! Sets breakpoints in the code of a process that has several threads, and handles their hits.
 //!
 //! Only one thread runs at a time. So no other thread can miss a breakpoint while one steps over it.
 
@@ -10,9 +10,9 @@ use nix::libc;
 use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
+use crate::arch::BREAKPOINT;
 use crate::code::file::CodeFile;
 use crate::ids::{Pid, Tid};
-use crate::instructions::INT3;
 use crate::maps::{Mapping, code_mappings};
 use crate::registers::Registers;
 use crate::stalls::policy::{HitDecision, PlaceName, SiteDensity, StallPolicy};
@@ -54,15 +54,15 @@ impl Supervisor {
         let current: Vec<_> = mappings.iter().map(|it| (it.addresses.clone(), it.file_id.clone())).collect();
         for (gone, _) in searched.iter().filter(|it| !current.contains(it)) {
             // `mprotect` splits a mapping, and leaves its breakpoints in place.
-            sites.retain(|address, _| !gone.contains(address) || process.memory.peek(*address) == Some(INT3));
+            sites.retain(|address, _| !gone.contains(address) || process.memory.peek(*address) == Some(BREAKPOINT));
         }
         for (mapping, _) in mappings.iter().zip(&current).filter(|(_, id)| !searched.contains(id)) {
             let Some(file) = stalls.files.of(mapping) else { continue };
             for (address, site) in chosen_sites(&stalls.policy, &file, mapping) {
                 let is_wanted = stalls.policy.is_random_at(&site.place) || stalls.policy.has_due_command(&site.place);
                 // The program, or `random_device.rs`, may have changed its code.
-                if is_wanted && process.memory.peek(address) == Some(site.first_byte) {
-                    process.memory.poke(address, &INT3);
+                if is_wanted && process.memory.peek(address) == Some(site.replaced) {
+                    process.memory.poke(address, &BREAKPOINT);
                 }
                 sites.insert(address, Rc::new(site));
             }
@@ -79,15 +79,15 @@ impl Supervisor {
         self.search_code(pid);
         let process = &self.tasks[pid];
         for (address, site) in process.breakpoints.sites.iter().filter(|(_, site)| places.contains(&site.place)) {
-            if process.memory.peek(*address) == Some(site.first_byte) {
-                process.memory.poke(*address, &INT3);
+            if process.memory.peek(*address) == Some(site.replaced) {
+                process.memory.poke(*address, &BREAKPOINT);
             }
         }
     }
 
     /// Holds a thread at a breakpoint, or lets it execute the instruction there. `registers` are those before it.
     pub fn on_stall_breakpoint(&mut self, tid: Tid, registers: Registers) -> io::Result<Sequel> {
-        let address = registers.0.rip;
+        let address = registers.pc();
         let site = Rc::clone(&self.tasks.process_of(tid).breakpoints.sites[&address]);
         let is_counted = self.tasks[tid].stalls.counted.remove(&address);
         let decision = if is_counted { HitDecision::Pass } else { self.count_hit(tid, &site.place) };
@@ -102,7 +102,7 @@ impl Supervisor {
             HitDecision::Retire => true,
         };
         registers.store(tid)?;
-        self.tasks.process_of(tid).memory.poke(address, &site.first_byte);
+        self.tasks.process_of(tid).memory.poke(address, &site.replaced);
         if is_retired { Ok(Sequel::Resume) } else { self.step_over(tid, address) }
     }
 
@@ -111,7 +111,7 @@ impl Supervisor {
         let pid = self.tasks[tid].pid;
         let event = self.await_event(tid, Until::Instruction.into(), None)?;
         if let Some(process) = self.tasks.process(pid) {
-            process.memory.poke(address, &INT3);
+            process.memory.poke(address, &BREAKPOINT);
         }
         if matches!(event, TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP))) {
             return Ok(Sequel::Resume);

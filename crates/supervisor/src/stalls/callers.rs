@@ -1,6 +1,5 @@
 //! Unwinds the stack of a thread, to name the function of the program that has made a syscall.
 
-use crate::code::unwind::FrameRegisters;
 use crate::ids::Tid;
 use crate::maps::code_mappings;
 use crate::registers::Registers;
@@ -14,10 +13,10 @@ impl Supervisor {
     pub(super) fn calling_function(&mut self, tid: Tid, registers: &Registers) -> Option<(String, u64)> {
         let (stalls, process) = (self.stalls.as_mut()?, self.tasks.process_of(tid));
         let mappings = code_mappings(self.tasks[tid].pid);
-        let mut frame = FrameRegisters::of(registers);
+        let mut frame = registers.frame();
         for _ in 0..MAX_FRAMES {
             // A return address may be that of the next function.
-            let call = frame.rip.checked_sub(1)?;
+            let call = frame.pc.checked_sub(1)?;
             let mapping = mappings.iter().find(|mapping| mapping.addresses.contains(&call))?;
             let file = stalls.files.of(mapping)?;
             let address = file.file_address(call, mapping)?;

@@ -59,7 +59,7 @@ impl Supervisor {
         }
         self.follow_mappings(tid, syscall.number());
         let rewound = syscall.rewound();
-        let is_counted = self.tasks[tid].stalls.counted.remove(&rewound.0.rip);
+        let is_counted = self.tasks[tid].stalls.counted.remove(&rewound.pc());
         let (thread, process) = (&self.tasks[tid], self.tasks.process_of(tid));
         let is_retry =
             thread.read_is_ready || thread.interrupted.as_ref().is_some_and(|it| it.syscall.is_same_syscall(&syscall));
@@ -107,7 +107,7 @@ impl Supervisor {
     /// Blocks a thread, which later continues with these registers.
     fn hold(&mut self, tid: Tid, registers: Registers, stall: Stall) -> io::Result<()> {
         registers.store(tid)?;
-        self.tasks[tid].stalls.counted.insert(registers.0.rip);
+        self.tasks[tid].stalls.counted.insert(registers.pc());
         let deadline = Some(self.clock.now().saturating_add(stall.command.duration.0 * MICROSECOND));
         let (reason, ticket) = (WaitReason::Stall, self.run_queue.next_ticket());
         let wait = Wait { syscall: registers, reason, deadline, ticket, stop: Stop::SyscallExit, transferred: 0 };
@@ -121,6 +121,8 @@ impl Supervisor {
 /// left out, because runtimes make them for their own purposes.
 fn name_of_io(number: i64) -> Option<&'static str> {
     use libc::*;
+
+    use crate::arch::syscalls::*;
     #[expect(non_upper_case_globals, reason = "libc names them so")]
     Some(match number {
         SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg => "read",

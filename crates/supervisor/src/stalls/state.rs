@@ -5,13 +5,15 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use crate::abi::Address;
+use crate::arch::BreakpointCode;
 use crate::stalls::policy::{PlaceName, SiteDensity};
 
 /// An instruction that can have a breakpoint.
 pub struct CodeSite {
     /// The address in its file.
     pub address: u64,
-    pub first_byte: u8,
+    /// The code that a breakpoint replaces.
+    pub replaced: BreakpointCode,
     pub place: PlaceName,
     pub function: Rc<str>,
     /// The fingerprint of that function.
@@ -22,7 +24,7 @@ pub struct CodeSite {
     pub density: Option<SiteDensity>,
 }
 
-/// The sites in an address space. A site stays known without its `int3`, because a child may have inherited that.
+/// The sites in an address space. A site stays known without its breakpoint, because a child may have inherited that.
 #[derive(Clone, Default)]
 pub struct Breakpoints {
     pub sites: BTreeMap<Address, Rc<CodeSite>>,

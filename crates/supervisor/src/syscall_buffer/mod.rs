@@ -10,13 +10,13 @@
 //! | `running.rs` | decides whether a thread may use the buffer, and replays its calls |
 //! | `state.rs` | the shared memory, and the sockets that it describes |
 //! | `patching.rs` | finds frequent syscall sites, and maps the memory into the program |
-//! | `trampoline.rs` | the code that leads from a site to the hook, which is in `splitbrain-sys` |
+//!
+//! The hook, and the code that leads to it, are in `arch/`. Only some architectures have them.
 //!
 //! Deliberately missing: vectored calls, polls, files, and sites that are over 1 GiB from the first one.
 
 mod patching;
 mod running;
 pub mod state;
-mod trampoline;
 
 pub use running::BufferedRun;

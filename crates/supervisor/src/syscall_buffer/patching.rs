@@ -18,12 +18,12 @@ use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{CODE_BYTES, TOTAL_BYTES};
 
 use crate::abi::Address;
+use crate::arch::{SEARCHED_BYTES, Trampoline};
 use crate::ids::{Fd, Tid};
 use crate::maps::{HIDDEN_FILE, Mapping, mappings_in};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscall_buffer::state::SyscallBuffer;
-use crate::syscall_buffer::trampoline::{SEARCHED_BYTES, Trampoline};
 
 /// A patch costs about as much as so many stops.
 const STOPS_BEFORE_PATCH: u64 = 48;
@@ -48,7 +48,7 @@ impl Supervisor {
         if self.network().stack.transport(socket) != SocketProtocol::Tcp {
             return;
         }
-        let site = syscall.rewound().0.rip;
+        let site = syscall.syscall_address();
         let stops = self.tasks.process_of_mut(tid).patches.stops.entry(site).or_default();
         *stops += 1;
         if *stops == STOPS_BEFORE_PATCH {
@@ -74,7 +74,7 @@ impl Supervisor {
         let length = (site + SEARCHED_BYTES).min(text.addresses.end) - start;
         let code = self.tasks.process_of(tid).memory.peek_bytes(start, length as usize);
         let trampoline = Trampoline::find(&code, start, site)?;
-        let is_inside = |tid: &Tid| self.tasks.wait(*tid).is_some_and(|it| trampoline.splits(it.syscall.0.rip));
+        let is_inside = |tid: &Tid| self.tasks.wait(*tid).is_some_and(|it| trampoline.splits(it.syscall.pc()));
         if self.tasks.process_of(tid).threads.iter().any(is_inside) {
             return None;
         }

@@ -9,11 +9,12 @@ use std::rc::Rc;
 use splitbrain_net::{SocketId, Stack};
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
-    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, HOOK, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS,
-    OUTBOXES, SAVED, SLOT_TABLE, SLOTS, WRITTEN,
+    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS, OUTBOXES,
+    SAVED, SLOT_TABLE, SLOTS, WRITTEN,
 };
 
 use crate::abi::{Address, Plain};
+use crate::arch::{hook_code, leave_hook};
 use crate::descriptors::{Descriptor, DescriptorTable};
 use crate::ids::{Fd, Pid};
 use crate::poller::DescriptorId;
@@ -32,7 +33,7 @@ pub struct NodeBuffering {
 /// The patches of an address space. A forked child has them too, and shares the buffer.
 #[derive(Clone, Default)]
 pub struct Patches {
-    /// The stops that a buffer could have saved, by the address of the `syscall` instruction.
+    /// The stops that a buffer could have saved, by the address of the syscall instruction.
     pub stops: BTreeMap<Address, u64>,
     pub buffer: Option<Rc<RefCell<SyscallBuffer>>>,
 }
@@ -72,8 +73,8 @@ pub struct LoggedCall {
 
 impl SyscallBuffer {
     pub fn new(memory: SharedMemory, address: Address) -> Self {
-        memory.write(0, &HOOK.code);
-        Self { memory, address, code_bytes: HOOK.code.len(), slots: [None; SLOTS], closures: 0, flag_changes: 0 }
+        memory.write(0, hook_code());
+        Self { memory, address, code_bytes: hook_code().len(), slots: [None; SLOTS], closures: 0, flag_changes: 0 }
     }
 
     /// Returns the address at which [`Self::add_code`] puts the next code.
@@ -179,28 +180,9 @@ impl SyscallBuffer {
         bytes
     }
 
-    /// If a thread has stopped within the hook, returns its registers before or after the `syscall` instruction.
-    pub fn leave_hook(&self, Registers(mut registers): Registers) -> Option<Registers> {
-        let offset = registers.rip.wrapping_sub(self.address);
-        if offset >= HOOK.code.len() as u64 {
-            return None;
-        }
-        let [rsp, site, rax, rsi, rdi, flags] = self.read::<[u64; 6]>(SAVED);
-        if offset >= HOOK.saving {
-            registers.rsp = rsp;
-        }
-        if offset < HOOK.saved {
-            registers.rip = registers.r11;
-            return Some(Registers(registers));
-        }
-        (registers.rsi, registers.rdi, registers.eflags) = (rsi, rdi, flags);
-        if offset < HOOK.logged {
-            (registers.rip, registers.rax) = (site, rax);
-        } else {
-            let next = site.wrapping_add(2);
-            (registers.rip, registers.rcx, registers.r11) = (next, next, flags);
-        }
-        Some(Registers(registers))
+    /// If a thread has stopped within the hook, returns its registers before or after the syscall instruction.
+    pub fn leave_hook(&self, registers: Registers) -> Option<Registers> {
+        leave_hook(registers, self.address, || self.read(SAVED))
     }
 
     fn read<T: Plain>(&self, offset: usize) -> T {

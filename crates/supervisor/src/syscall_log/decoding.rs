@@ -2,7 +2,8 @@
 
 use nix::libc;
 
-use crate::abi::{Address, Flock, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, Pollfd, Stat};
+use crate::abi::{Address, Flock, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, Pollfd};
+use crate::arch::Stat;
 use crate::diagnostics::shown_result;
 use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
@@ -207,7 +208,7 @@ impl SyscallDecoder<'_> {
         Some(list((0..count).filter(|fd| bits[fd / 8] >> (fd % 8) & 1 == 1).map(|fd| self.file(fd as i32))))
     }
 
-    fn epoll_event(&self, [events, low, high]: [u32; 3]) -> String {
+    fn epoll_event(&self, [events, .., low, high]: [u32; size_of::<libc::epoll_event>() / 4]) -> String {
         format!("{{{}, data={}}}", EPOLL.show(events), self.word(u64::from(high) << 32 | u64::from(low)))
     }
 }

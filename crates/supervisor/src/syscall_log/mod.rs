@@ -23,8 +23,8 @@ use std::io;
 use nix::libc;
 use splitbrain_container::SyscallRecordKind::{Entry, Event, Exit};
 
+use crate::arch::{SYSCALL, is_of_entry_code};
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::instructions::SYSCALL;
 use crate::process::{has_handler, is_blocked};
 use crate::registers::Registers;
 use crate::state::{ExitReason, Supervisor};
@@ -33,9 +33,6 @@ use crate::syscall_log::decoding::SyscallDecoder;
 use crate::syscall_log::state::{PendingSyscall, SyscallLog};
 use crate::syscalls::name_of;
 use crate::tracing::{Resumption, Signal, Until, WaitStatus, is_in_syscall, pending_signals};
-
-/// The request of `arch_prctl` that `instructions.rs` puts before each program.
-const ARCH_SET_CPUID: u64 = 0x1012;
 
 impl Supervisor {
     /// Does the job of [`Supervisor::run_thread`] on a node with a log.
@@ -121,20 +118,17 @@ impl Supervisor {
             return Ok(status);
         }
         self.log_signal(thread, signal);
-        let is_syscall = self.tasks[pid].memory.peek(before.0.rip) == Some(SYSCALL);
+        let is_syscall = self.tasks[pid].memory.peek(before.pc()) == Some(SYSCALL);
         let status = self.run_to_ptrace_stop(tid, resumption)?;
-        if is_syscall && Registers::of(tid).is_ok_and(|after| !after.has_same_rip_and_rsp(&before)) {
-            let mut syscall = before.replaced_by(before.result(), before.args());
-            syscall.0.rip += SYSCALL.len() as u64;
-            self.log_entry(tid, &syscall);
+        if is_syscall && Registers::of(tid).is_ok_and(|after| !after.has_same_pc_and_sp(&before)) {
+            self.log_entry(tid, &before.entering_syscall());
         }
         Ok(status)
     }
 
     fn log_entry(&mut self, tid: Tid, syscall: &Registers) {
-        let is_restart = self.pending_syscall(tid).is_some_and(|it| it.registers.has_same_rip_and_rsp(syscall));
-        let traps_cpuid = (syscall.number(), syscall.args()[0]) == (libc::SYS_arch_prctl, ARCH_SET_CPUID);
-        if is_restart || traps_cpuid || self.sampled_read(tid, syscall).is_some() {
+        let is_restart = self.pending_syscall(tid).is_some_and(|it| it.registers.has_same_pc_and_sp(syscall));
+        if is_restart || is_of_entry_code(syscall) || self.sampled_read(tid, syscall).is_some() {
             return;
         }
         let thread = self.tasks[tid].virtual_tid;
@@ -149,7 +143,7 @@ impl Supervisor {
     fn begin_logged_syscall(&mut self, tid: Tid, syscall: &Registers) -> Option<String> {
         let log = self.syscall_log.as_ref()?;
         let name = match name_of(syscall.number()) {
-            name if name == "unknown" || name.parse::<i64>().is_ok() => format!("syscall_{}", syscall.number()),
+            "unknown" => format!("syscall_{}", syscall.number()),
             name => name.to_owned(),
         };
         if !log.options.syscalls.is_empty() && !log.options.syscalls.contains(&name) {
@@ -174,7 +168,7 @@ impl Supervisor {
             && !is_in_syscall(tid)
             && let Ok(now) = Registers::of(tid)
         {
-            let is_after = now.has_same_rip_and_rsp(&pending.registers) && !now.awaits_restart();
+            let is_after = now.has_same_pc_and_sp(&pending.registers) && !now.awaits_restart();
             if is_after || pending.registers.number() == libc::SYS_rt_sigreturn {
                 self.log_result(tid, now.result());
             }
@@ -184,11 +178,8 @@ impl Supervisor {
     /// At the entry of a signal handler, its `ucontext_t` shows whether the kernel has chosen `EINTR` or a restart.
     fn log_interruption(&mut self, tid: Tid, handler: &Registers) {
         let Some(pending) = self.pending_syscall(tid) else { return };
-        let context = handler.args()[2].wrapping_add(std::mem::offset_of!(libc::ucontext_t, uc_mcontext) as u64);
-        match self.memory(tid).read::<[u64; libc::REG_RIP as usize + 1]>(context) {
-            Ok(saved @ [.., rip]) if rip == pending.registers.0.rip => {
-                self.log_result(tid, saved[libc::REG_RAX as usize].cast_signed());
-            }
+        match handler.context_of_handler(&self.tasks.process_of(tid).memory) {
+            Some(saved) if saved.pc == pending.registers.pc() => self.log_result(tid, saved.result),
             _ => {
                 let thread = self.tasks[tid].virtual_tid;
                 self.syscall_log_mut().finish(thread, "? (restarts after the signal handler)");

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use nix::libc;
 
 use self::ValueKind::*;
+use crate::arch;
 use crate::registers::Registers;
 use crate::syscall_log::constants::*;
 use crate::syscalls::syscall_names;
@@ -76,7 +77,7 @@ fn variant_of(syscall: &Registers) -> Option<SyscallSignature> {
     let [first, second, third, ..] = syscall.args().map(|arg| arg as i32);
     let creates = |flags| flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
     Some(match (syscall.number(), second) {
-        (libc::SYS_open, _) if creates(second) => (&[PATH, Named(OPEN), Mode], File),
+        (arch::SYS_open, _) if creates(second) => (&[PATH, Named(OPEN), Mode], File),
         (libc::SYS_openat, _) if creates(third) => (&[File, PATH, Named(OPEN), Mode], File),
         (libc::SYS_fcntl, libc::F_GETFD | libc::F_GETOWN | libc::F_GETPIPE_SZ) => (&[File, Named(FCNTL)], Long),
         (libc::SYS_fcntl, libc::F_SETFD | libc::F_SETOWN | libc::F_SETPIPE_SZ) => (&[File, Named(FCNTL), Int], Long),

@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL, Plain as _, Rusage, SiginfoHead, Timeval};
 use crate::action::SyscallAction::{self, Block, PassThrough, Return, Throttle};
 use crate::action::{Handled, execute};
+use crate::arch;
 use crate::descriptors::FileKind;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
@@ -122,8 +123,8 @@ impl Supervisor {
             _ if transferred > 0 => Ok(transferred.cast_signed()),
             (WaitReason::Sleep | WaitReason::Linger(_) | WaitReason::Spinning { .. } | WaitReason::Stall, _) => Ok(0),
             (WaitReason::Event(watch), libc::SYS_connect) if !watch.files.is_empty() => Err(Errno::INPROGRESS),
-            (_, libc::SYS_poll | libc::SYS_ppoll | libc::SYS_epoll_wait | libc::SYS_epoll_pwait) => Ok(0),
-            (_, libc::SYS_select | libc::SYS_pselect6) => self.time_out_select(tid, &syscall),
+            (_, arch::SYS_poll | libc::SYS_ppoll | arch::SYS_epoll_wait | libc::SYS_epoll_pwait) => Ok(0),
+            (_, arch::SYS_select | libc::SYS_pselect6) => self.time_out_select(tid, &syscall),
             (_, libc::SYS_io_getevents) => self.take_aio_events(tid, &syscall),
             (_, libc::SYS_futex | libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive) => Err(Errno::TIMEDOUT),
             (WaitReason::Event(watch), _) if watch.files.iter().any(|file| matches!(file.kind, FileKind::Device)) => {

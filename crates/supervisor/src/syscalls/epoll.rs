@@ -23,8 +23,9 @@ use crate::state::Supervisor;
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::wait::Channel;
 
-/// The size of `struct epoll_event`, which is packed.
+/// The size of `struct epoll_event`, which is packed on some architectures.
 const EVENT_BYTES: usize = size_of::<libc::epoll_event>();
+const DATA_OFFSET: usize = EVENT_BYTES - size_of::<u64>();
 /// How many of the kernel's events the supervisor fetches at once.
 const MAX_KERNEL_EVENTS: usize = 256;
 
@@ -62,16 +63,13 @@ pub fn epoll_ctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
 }
 
 fn decode(bytes: &[u8]) -> EpollEvent {
-    EpollEvent {
-        events: EventFlags::from_bits_retain(u32::decode(bytes)),
-        data: u64::decode(&bytes[size_of::<u32>()..]),
-    }
+    EpollEvent { events: EventFlags::from_bits_retain(u32::decode(bytes)), data: u64::decode(&bytes[DATA_OFFSET..]) }
 }
 
 fn write_events(memory: UserMemory<'_>, address: Address, events: &[EpollEvent]) -> Result<(), Errno> {
     let mut bytes = Vec::with_capacity(events.len() * EVENT_BYTES);
     for event in events {
-        event.events.bits().encode(&mut bytes);
+        bytes.extend(&u64::from(event.events.bits()).to_le_bytes()[..DATA_OFFSET]);
         event.data.encode(&mut bytes);
     }
     memory.write_bytes(address, &bytes)
@@ -178,8 +176,7 @@ impl Supervisor {
             _ if room == 0 => return Ok(Return(count)),
             Some(dup) => dup,
             None => {
-                let rest =
-                    syscall.replaced_by(libc::SYS_epoll_wait, [syscall.args()[0], address, room as u64, 0, 0, 0]);
+                let rest = syscall.with_args([syscall.args()[0], address, room as u64, 0, 0, 0]);
                 return execute(rest, move |_, more| Ok(Return(count + more.max(0))));
             }
         };

@@ -11,6 +11,7 @@ use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Timespec, Timeval};
 use crate::action::{Handled, on_success, rewrite};
+use crate::arch;
 use crate::ids::Tid;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::registers::Registers;
@@ -21,8 +22,8 @@ use crate::time::SECOND;
 /// `mkdir`, `mknod` and `symlink`, with their `at` forms.
 pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = match syscall.number() {
-        libc::SYS_mkdir | libc::SYS_mknod => PathArg::FIRST,
-        libc::SYS_symlink => PathArg { dirfd: None, path: 1 },
+        arch::SYS_mkdir | arch::SYS_mknod => PathArg::FIRST,
+        arch::SYS_symlink => PathArg { dirfd: None, path: 1 },
         libc::SYS_symlinkat => PathArg { dirfd: Some(1), path: 2 },
         _ => PathArg::FIRST_AT,
     };
@@ -62,10 +63,10 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let number = syscall.number();
     let (old_arg, new_arg) = match number {
-        libc::SYS_link | libc::SYS_rename => (PathArg::FIRST, PathArg { dirfd: None, path: 1 }),
+        arch::SYS_link | arch::SYS_rename => (PathArg::FIRST, PathArg { dirfd: None, path: 1 }),
         _ => (PathArg::FIRST_AT, PathArg { dirfd: Some(2), path: 3 }),
     };
-    let is_link = [libc::SYS_link, libc::SYS_linkat].contains(&number);
+    let is_link = [arch::SYS_link, libc::SYS_linkat].contains(&number);
     let follows = number == libc::SYS_linkat && syscall.args()[4] as i32 & libc::AT_SYMLINK_FOLLOW != 0;
     let is_exchange = number == libc::SYS_renameat2 && syscall.args()[4] as u32 & libc::RENAME_EXCHANGE != 0;
     let last_link = match (is_link, follows) {
@@ -127,7 +128,7 @@ pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 pub fn change_inode(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = match syscall.number() {
         libc::SYS_fchmod | libc::SYS_fchown => None,
-        libc::SYS_lchown => Some((PathArg::FIRST, LastLink::Keep)),
+        arch::SYS_lchown => Some((PathArg::FIRST, LastLink::Keep)),
         libc::SYS_fchmodat => Some((PathArg::FIRST_AT, LastLink::Follow)),
         libc::SYS_fchownat => Some((PathArg::FIRST_AT, LastLink::of_at_flags(syscall.args()[4]))),
         _ => Some((PathArg::FIRST, LastLink::Follow)),
@@ -158,12 +159,12 @@ pub fn set_times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
     let timevals =
         |address| memory.read_optional::<[Timeval; 2]>(address).map(|times| times.map(|it| it.map(from_timeval)));
     let (arg, last_link, wanted) = match syscall.number() {
-        libc::SYS_utime => {
+        arch::SYS_utime => {
             let seconds = memory.read_optional::<[i64; 2]>(second)?;
             (PathArg::FIRST, LastLink::Follow, seconds.map(|it| it.map(|tv_sec| Timespec { tv_sec, tv_nsec: 0 })))
         }
-        libc::SYS_utimes => (PathArg::FIRST, LastLink::Follow, timevals(second)?),
-        libc::SYS_futimesat => (PathArg::FIRST_AT, LastLink::Follow, timevals(third)?),
+        arch::SYS_utimes => (PathArg::FIRST, LastLink::Follow, timevals(second)?),
+        arch::SYS_futimesat => (PathArg::FIRST_AT, LastLink::Follow, timevals(third)?),
         _ => (PathArg::FIRST_AT, LastLink::of_at_flags(flags), memory.read_optional(third)?),
     };
     let wanted = wanted.unwrap_or([Timespec { tv_sec: 0, tv_nsec: libc::UTIME_NOW }; 2]);
@@ -229,7 +230,8 @@ impl Supervisor {
     ) -> Result<HostPath, Errno> {
         match self.locate(tid, syscall, arg, link)? {
             PathTarget::Host(path) => {
-                use libc::{SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2};
+                use arch::{SYS_link, SYS_rename};
+                use libc::{SYS_linkat, SYS_renameat, SYS_renameat2};
                 // After a failed removal, a file at the path would not be the program's.
                 let may_create =
                     [SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2].contains(&syscall.number());

@@ -7,9 +7,10 @@ use std::fs;
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Sembuf, Timespec};
+use crate::abi::{Address, NULL, Plain as _, Sembuf, Timespec, page_bytes};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
+use crate::arch;
 use crate::ids::{Pid, Tid};
 use crate::machine::ipc_ids::{IpcKind, IpcObject};
 use crate::registers::Registers;
@@ -44,7 +45,7 @@ impl IpcKind {
     fn volatile_fields(self) -> (&'static [u64], &'static [u64]) {
         match self {
             Self::SharedMemory => (&[56, 64, 72], &[80, 84]),
-            Self::Semaphores => (&[48, 64], &[]),
+            Self::Semaphores => (arch::SEMAPHORE_TIMES, &[]),
             Self::Messages => (&[48, 56, 64], &[96, 100]),
         }
     }
@@ -187,7 +188,7 @@ impl Supervisor {
         match (kind, command) {
             (IpcKind::SharedMemory, libc::IPC_INFO) => [SHMMAX, 1, 4_096, 4_096, SHMMAX, 0, 0, 0, 0].to_bytes(),
             (IpcKind::SharedMemory, _) => {
-                let pages = column("size").iter().map(|bytes| bytes.div_ceil(PAGE_BYTES)).sum();
+                let pages = column("size").iter().map(|bytes| bytes.div_ceil(page_bytes())).sum();
                 [count as u64, pages, 0, 0, 0, 0].to_bytes()
             }
             (IpcKind::Semaphores, libc::IPC_INFO) => semaphores(20, 32_767),

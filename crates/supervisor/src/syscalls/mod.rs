@@ -40,6 +40,7 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{Handled, SyscallAction};
+use crate::arch::has_syscall;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::STOP_COST;
@@ -65,6 +66,8 @@ pub enum Class {
     /// Like `Pass`, unless the namespaces are emulated. Then the handler may return a result, in a stop that does not
     /// count.
     Namespaced(Handler),
+    /// The kernel executes it, after the handler has taken note in a stop that does not count.
+    Observed(Handler),
 }
 
 /// When an emulated syscall stops the program. Otherwise the kernel executes it.
@@ -124,7 +127,7 @@ pub fn class_of(number: i64) -> Option<&'static Class> {
     static BY_NUMBER: LazyLock<Vec<Option<&Class>>> = LazyLock::new(|| {
         let mut classes = vec![None; LAST_SYSCALL as usize + 1];
         for (numbers, class) in table::TABLE {
-            for number in *numbers {
+            for number in numbers.iter().filter(|number| has_syscall(**number)) {
                 classes[*number as usize] = Some(class);
             }
         }
@@ -141,7 +144,9 @@ pub fn cost_of(number: i64) -> u64 {
 /// Runs the handler of a syscall.
 pub fn handle(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     match class_of(syscall.number()) {
-        Some(Class::Emulate { handler, .. } | Class::Namespaced(handler)) => handler(supervisor, tid, syscall),
+        Some(Class::Emulate { handler, .. } | Class::Namespaced(handler) | Class::Observed(handler)) => {
+            handler(supervisor, tid, syscall)
+        }
         Some(Class::Deny(errno)) => {
             supervisor.note_refusal(tid, syscall.number(), failure(*errno));
             Err(*errno)

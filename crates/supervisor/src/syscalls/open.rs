@@ -13,6 +13,7 @@ use splitbrain_disk::{FileChange, HostInode};
 
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
 use crate::action::{Handled, execute, on_success, rewrite};
+use crate::arch;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
@@ -33,11 +34,11 @@ const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
 pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [path, mode, ..] = syscall.args();
     let (syscall, arg) = match syscall.number() {
-        libc::SYS_creat => {
+        arch::SYS_creat => {
             let flags = (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC) as u64;
-            (syscall.replaced_by(libc::SYS_open, [path, flags, mode, 0, 0, 0]), PathArg::FIRST)
+            (syscall.replaced_by(arch::SYS_open, [path, flags, mode, 0, 0, 0]), PathArg::FIRST)
         }
-        libc::SYS_open => (*syscall, PathArg::FIRST),
+        arch::SYS_open => (*syscall, PathArg::FIRST),
         _ => (*syscall, PathArg::FIRST_AT),
     };
     let flags = OFlags::from_bits_retain(syscall.args()[arg.path + 1] as u32);
@@ -107,7 +108,7 @@ fn open_host_file(
     if supervisor.is_terminal(HostInode::of(&file)) {
         // `echo > /dev/stderr` must not overwrite the log.
         let appending = (flags - OFlags::TRUNC - OFlags::DIRECT) | OFlags::APPEND;
-        let position = if open.number() == libc::SYS_open { 1 } else { 2 };
+        let position = if open.number() == arch::SYS_open { 1 } else { 2 };
         return Some(rewrite(open.with_arg(position, appending.bits().into())));
     }
     let is_cache =

@@ -4,9 +4,10 @@ use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, PAGE_BYTES, Pollfd, Timespec, Timeval, encode_all, field_address};
+use crate::abi::{Address, MIN_PAGE_BYTES, NULL, Pollfd, Timespec, Timeval, encode_all, field_address};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
+use crate::arch;
 use crate::ids::{Fd, Tid};
 use crate::memory::UserMemory;
 use crate::registers::Registers;
@@ -24,7 +25,7 @@ const SELECT_EVENTS: [(PollFlags, PollFlags); 3] = [
 pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [address, count, timeout, ..] = syscall.args();
     let deadline = match syscall.number() {
-        libc::SYS_poll => supervisor.clock.deadline_after_ms(timeout as i32),
+        arch::SYS_poll => supervisor.clock.deadline_after_ms(timeout as i32),
         _ => supervisor.read_deadline(tid, timeout)?,
     };
     let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
@@ -34,7 +35,7 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let mut pollfds: Vec<Pollfd> = supervisor.memory(tid).read_array(address, count as u32 as usize)?;
     // Writing what is there already would only show that the array is writable, as the top of the stack is.
     let is_cleared = pollfds.iter().all(|pollfd| pollfd.revents == 0)
-        && address.wrapping_sub(syscall.0.rsp).saturating_add(size_of_val(&pollfds[..]) as u64) <= PAGE_BYTES;
+        && address.wrapping_sub(syscall.sp()).saturating_add(size_of_val(&pollfds[..]) as u64) <= MIN_PAGE_BYTES;
     let mut interests = Vec::with_capacity(pollfds.len());
     for pollfd in &mut pollfds {
         pollfd.revents = 0;
@@ -178,7 +179,7 @@ impl Supervisor {
         let timeout = syscall.args()[4];
         // Linux ignores a fault here, so that the timeout may be in read-only memory.
         let _ = match syscall.number() {
-            libc::SYS_select => self.memory(tid).write(timeout, &Timeval::from_nanoseconds(remaining)),
+            arch::SYS_select => self.memory(tid).write(timeout, &Timeval::from_nanoseconds(remaining)),
             libc::SYS_pselect6 => self.memory(tid).write(timeout, &Timespec::from_nanoseconds(remaining)),
             _ => Ok(()),
         };

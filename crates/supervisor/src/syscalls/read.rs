@@ -10,7 +10,7 @@ use rustix::net::SocketType;
 use rustix::net::sockopt::{Timeout, socket_type};
 use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 
-use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, Pollfd, Timespec};
+use crate::abi::{Address, Iovec, Msghdr, NULL, Pollfd, Timespec};
 use crate::action::SyscallAction::{Block, PassThrough, Restart};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
@@ -80,10 +80,9 @@ fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, 
             .unwrap_or_else(|| supervisor.read_without_blocking(tid, syscall, &file)),
         None => {
             // Let the thread itself poll the fd first.
-            let pollfd =
-                supervisor.write_scratch(tid, &Pollfd { fd: file.fd.0, events: libc::POLLIN, revents: 0 }.to_bytes());
+            let pollfd = Pollfd { fd: file.fd.0, events: libc::POLLIN, revents: 0 };
             let read = *syscall;
-            execute(syscall.replaced_by(libc::SYS_poll, [pollfd, 1, 0, 0, 0, 0]), move |supervisor, ready| {
+            execute(supervisor.poll_in_place_of(tid, syscall, &[pollfd]).0, move |supervisor, ready| {
                 let wait = if ready == 0 { wait_for_data(supervisor, tid, &read, file) } else { None };
                 wait.unwrap_or_else(|| {
                     supervisor.tasks[tid].read_is_ready = true;

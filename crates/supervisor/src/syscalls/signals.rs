@@ -15,9 +15,10 @@ use rustix::io::Errno;
 use crate::abi::{Address, Iovec, NULL, Plain as _, Siginfo, SiginfoHead, Timespec, field_address};
 use crate::action::SyscallAction::{AwaitExit, Block, PassThrough, Return};
 use crate::action::{Handled, Resume, execute, on_success, rewrite};
+use crate::arch::{self, RESTARTS_AFTER_SIGNAL_STOP};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::memory::UserMemory;
-use crate::process::{fdinfo_field, has_handler};
+use crate::process::{fdinfo_field, has_handler, is_blocked};
 use crate::readiness::TemporaryMask;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::STOP_COST;
@@ -37,12 +38,12 @@ const NEVER_RESTARTED: [i64; 14] = [
     libc::SYS_semtimedop,
     libc::SYS_msgsnd,
     libc::SYS_msgrcv,
-    libc::SYS_pause,
-    libc::SYS_poll,
+    arch::SYS_pause,
+    arch::SYS_poll,
     libc::SYS_ppoll,
-    libc::SYS_select,
+    arch::SYS_select,
     libc::SYS_pselect6,
-    libc::SYS_epoll_wait,
+    arch::SYS_epoll_wait,
     libc::SYS_epoll_pwait,
     libc::SYS_rt_sigtimedwait,
 ];
@@ -147,6 +148,18 @@ pub fn pidfd_send_signal(supervisor: &mut Supervisor, tid: Tid, syscall: &Regist
 /// `signalfd` and `signalfd4`.
 pub fn signalfd(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
     supervisor.note_signalfd(tid);
+    Ok(PassThrough)
+}
+
+/// Notes `SA_RESTART`, which `/proc` does not show.
+pub fn sigaction(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [signal, action, _, mask_bytes, ..] = syscall.args();
+    if let (signal @ 1..=64, 8) = (signal as i32, mask_bytes)
+        && let Ok(Some([_handler, flags, _restorer, _mask])) = supervisor.memory(tid).read_optional::<[u64; 4]>(action)
+    {
+        let (signals, bit) = (&mut supervisor.tasks.process_of_mut(tid).restarting_signals, 1 << (signal - 1));
+        *signals = if flags & libc::SA_RESTART as u64 == 0 { *signals & !bit } else { *signals | bit };
+    }
     Ok(PassThrough)
 }
 
@@ -335,7 +348,7 @@ impl Supervisor {
     fn mark_syscall_interrupted(&mut self, tid: Tid, signal: Signal) -> io::Result<()> {
         let Some(wait) = self.tasks[tid].interrupted.take() else { return Ok(()) };
         let registers = Registers::of(tid)?;
-        if !registers.has_same_rip_and_rsp(&wait.syscall.rewound()) {
+        if !registers.has_same_pc_and_sp(&wait.syscall.rewound()) {
             // If the kernel has interrupted the syscall itself, it may restart it.
             self.tasks[tid].interrupted = registers.was_interrupted().then_some(wait);
             return Ok(());
@@ -361,11 +374,25 @@ impl Supervisor {
             return Ok(wait.syscall.returning(failure(errno)).store(tid)?);
         }
         let may_restart = wait.deadline.is_none() && !NEVER_RESTARTED.contains(&wait.syscall.number());
-        wait.syscall
-            .interrupted(if may_restart { AfterHandler::MayRestart } else { AfterHandler::Fails })
-            .store(tid)?;
+        let after_handler = if may_restart { AfterHandler::MayRestart } else { AfterHandler::Fails };
+        self.interrupted_by(tid, wait.syscall, signal, after_handler).store(tid)?;
         self.tasks[tid].interrupted = Some(wait);
         Ok(())
+    }
+
+    /// Returns the registers with which a syscall ends or is restarted as Linux would have it.
+    fn interrupted_by(&self, tid: Tid, syscall: Registers, signal: Signal, after_handler: AfterHandler) -> Registers {
+        if RESTARTS_AFTER_SIGNAL_STOP {
+            return syscall.interrupted(after_handler);
+        }
+        let pid = self.tasks[tid].pid;
+        let is_restarted =
+            matches!(after_handler, AfterHandler::MayRestart) && signal.is_in(self.tasks[pid].restarting_signals);
+        if is_restarted || !has_handler(pid, signal) || is_blocked(tid, signal) {
+            syscall.rewound()
+        } else {
+            syscall.returning(failure(Errno::INTR))
+        }
     }
 
     /// Writes the `rem` argument of an interrupted relative sleep.
@@ -383,10 +410,7 @@ impl Supervisor {
     /// Handles the single step after a signal was delivered. If that has entered a handler,
     /// translates the pid in the handler's `siginfo`.
     pub fn on_handler_entry(&mut self, tid: Tid, signal: Signal) -> io::Result<()> {
-        let [number, info, ..] = Registers::of(tid)?.args();
-        if number != u64::from(signal.0.cast_unsigned()) {
-            return Ok(());
-        }
+        let Some(info) = Registers::of(tid)?.siginfo_of_handler(tid, signal) else { return Ok(()) };
         // The kernel has ended the interrupted syscall, or will restart it with a new timeout.
         self.tasks[tid].interrupted = None;
         // Without `SA_SIGINFO` the kernel leaves the struct uninitialized.

@@ -11,9 +11,10 @@ use rustix::io::Errno;
 use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::HostInode;
 
-use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Stat, Statx, Timespec};
+use crate::abi::{Address, FILE_BLOCK_BYTES, NULL, Plain as _, Statx, Timespec};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, errno_of, on_success, rewrite};
+use crate::arch::{self, Stat};
 use crate::ids::Tid;
 use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
@@ -45,7 +46,7 @@ pub struct FileStatus {
 
 impl FileStatus {
     fn blocks(&self) -> u64 {
-        let bytes = self.sparse_bytes.unwrap_or(self.size.next_multiple_of(PAGE_BYTES));
+        let bytes = self.sparse_bytes.unwrap_or(self.size.next_multiple_of(FILE_BLOCK_BYTES));
         if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { bytes / BLOCK_BYTES }
     }
 
@@ -53,13 +54,13 @@ impl FileStatus {
         Stat {
             st_dev: libc::makedev(self.mount.device[0], self.mount.device[1]),
             st_ino: self.number,
-            st_nlink: self.links,
+            st_nlink: self.links as _,
             st_mode: self.mode,
             st_uid: self.owner[0],
             st_gid: self.owner[1],
             st_rdev: self.rdev,
             st_size: self.size,
-            st_blksize: PAGE_BYTES,
+            st_blksize: FILE_BLOCK_BYTES as _,
             st_blocks: self.blocks(),
             st_atim: timespec_of(self.times.access),
             st_mtim: timespec_of(self.times.modify),
@@ -71,7 +72,7 @@ impl FileStatus {
     fn to_statx(&self) -> Statx {
         Statx {
             stx_mask: libc::STATX_BASIC_STATS | libc::STATX_BTIME | libc::STATX_MNT_ID,
-            stx_blksize: PAGE_BYTES as u32,
+            stx_blksize: FILE_BLOCK_BYTES as u32,
             stx_nlink: self.links as u32,
             stx_uid: self.owner[0],
             stx_gid: self.owner[1],
@@ -102,8 +103,8 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE;
     let (args, number) = (syscall.args(), syscall.number());
     let (arg, flags, result) = match number {
-        libc::SYS_stat => (PathArg::FIRST, 0, args[1]),
-        libc::SYS_lstat => (PathArg::FIRST, libc::AT_SYMLINK_NOFOLLOW as u64, args[1]),
+        arch::SYS_stat => (PathArg::FIRST, 0, args[1]),
+        arch::SYS_lstat => (PathArg::FIRST, libc::AT_SYMLINK_NOFOLLOW as u64, args[1]),
         libc::SYS_fstat => (PathArg::FIRST, libc::AT_EMPTY_PATH as u64, args[1]),
         libc::SYS_newfstatat => (PathArg::FIRST_AT, args[3], args[2]),
         _ => (PathArg::FIRST_AT, args[2], args[4]),
@@ -187,7 +188,7 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 
 /// `access`, `faccessat` and `faccessat2`.
 pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let arg = if syscall.number() == libc::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
+    let arg = if syscall.number() == arch::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
     let flags = if syscall.number() == libc::SYS_faccessat2 { syscall.args()[3] } else { 0 };
     let asks_to_write = syscall.args()[arg.path + 1] as i32 & libc::W_OK != 0;
     match supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))? {
@@ -203,7 +204,7 @@ pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 
 /// `readlink` and `readlinkat`.
 pub fn readlink(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let arg = if syscall.number() == libc::SYS_readlink { PathArg::FIRST } else { PathArg::FIRST_AT };
+    let arg = if syscall.number() == arch::SYS_readlink { PathArg::FIRST } else { PathArg::FIRST_AT };
     let [buffer, room] = [1, 2].map(|offset| syscall.args()[arg.path + offset]);
     let room = usize::try_from(room as i32).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
     let target = match supervisor.locate(tid, syscall, arg, LastLink::Keep)? {
@@ -252,7 +253,8 @@ impl Supervisor {
         let (number, owner) = (self.number_of(file, name), self.owner_of(file));
         let (times, mount) = (self.read_file_times(file), self.inodes.mount_of(HostInode::of(file)));
         // What a directory reports depends on the file system. One link means that the count is unknown.
-        let (size, links) = if file.is_dir() { (PAGE_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
+        let (size, links) =
+            if file.is_dir() { (FILE_BLOCK_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
         FileStatus {
             mount,
             number,

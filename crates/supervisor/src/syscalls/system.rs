@@ -3,9 +3,10 @@
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{NULL, PAGE_BYTES, Plain as _, Sysinfo, Timespec};
+use crate::abi::{NULL, Plain as _, Sysinfo, Timespec, page_bytes};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
+use crate::arch;
 use crate::ids::{Tid, VirtualPid};
 use crate::machine::limits::{Limit, within_host};
 use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_BYTES};
@@ -17,7 +18,7 @@ use crate::time::{CLOCK_TICK, ClockId, SECOND};
 
 pub fn uname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     const FIELD_BYTES: usize = 65;
-    let fields = ["Linux", supervisor.hostname(), KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
+    let fields = ["Linux", supervisor.hostname(), KERNEL_RELEASE, KERNEL_VERSION, arch::MACHINE, "(none)"];
     let utsname = fields.map(|field| format!("{field:\0<FIELD_BYTES$}")).concat();
     supervisor.memory(tid).write_bytes(syscall.args()[0], utsname.as_bytes()).map(|()| Return(0))
 }
@@ -152,7 +153,7 @@ pub fn madvise(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
 pub fn mincore(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, length, vector, ..] = syscall.args();
     on_success(*syscall, move |supervisor, result| {
-        supervisor.memory(tid).write_bytes(vector, &vec![1; length.div_ceil(PAGE_BYTES) as usize]).map(|()| result)
+        supervisor.memory(tid).write_bytes(vector, &vec![1; length.div_ceil(page_bytes()) as usize]).map(|()| result)
     })
 }
 
@@ -171,7 +172,7 @@ pub fn prctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         }
         // An undumpable process hides its working directory, and its paths would reach the host.
         libc::PR_SET_DUMPABLE => Ok(Return(0)),
-        // The supervisor traps `rdtsc`, and must go on doing so.
+        // The supervisor traps reads of the counter, and must go on doing so.
         libc::PR_GET_TSC => supervisor.memory(tid).write(arg, &libc::PR_TSC_ENABLE).map(|()| Return(0)),
         libc::PR_SET_TSC if arg == libc::PR_TSC_ENABLE as u64 => Ok(Return(0)),
         // `PR_SET_PTRACER` fails like this without Yama.

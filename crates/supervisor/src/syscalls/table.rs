@@ -1,15 +1,17 @@
-//! The class of every syscall of x86-64.
+//! The class of every syscall. One that this architecture lacks has a number all the same, and is left out at run time.
 
 use nix::libc::*;
 use rustix::io::Errno;
 
 use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::action::SyscallAction::{Block, PassThrough};
+use crate::arch::syscalls::*;
+use crate::arch::{KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
-use crate::registers::TRAP_MARK;
+use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
-use crate::syscalls::Class::{self, Deny, Namespaced, Pass, Refuse, Skip};
+use crate::syscalls::Class::{self, Deny, Namespaced, Observed, Pass, Refuse, Skip};
 use crate::syscalls::{
     DiskStops, Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, file_syncs, futex,
     ipc, open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
@@ -49,6 +51,7 @@ const fn has_any(arg: u32, bits: i32) -> Test {
 }
 
 const HAS_TRAP_MARK: Test = Test { word: 1, mask: u32::MAX, value: TRAP_MARK, is_equal: true };
+const POLL_HAS_TRAP_MARK: Test = Test { word: 2 * MARKED_POLL_ARG as u32 + 1, ..HAS_TRAP_MARK };
 
 /// Without a network, messages go through the standard streams, and a stop for each would be slow. Go's
 /// stdin is nonblocking (see `exec.rs`), and stdout has a large buffer. If one blocks, the watchdog steps in.
@@ -60,8 +63,8 @@ const UNLESS_STDIN_OF_GO: Trap = Trap::Depending(|it| {
     }
 });
 const UNLESS_STDOUT: Trap = Trap::Depending(|it| {
-    // A shell writes to files through its stdout.
-    if it.has_network || it.has_stalls || it.disk > DiskStops::None {
+    // A shell writes to files through its stdout. To continue a write that the watchdog has cut short, its fd must be known.
+    if it.has_network || it.has_stalls || it.disk > DiskStops::None || !KEEPS_FIRST_ARG {
         Trap::Always
     } else {
         Trap::If(const { &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]] })
@@ -70,7 +73,7 @@ const UNLESS_STDOUT: Trap = Trap::Depending(|it| {
 /// Go's scheduler polls with a zero timeout whenever a goroutine ends. Such a poll misses the events of IP
 /// sockets, which the next blocking one gets. `go_runtime.rs` takes care of a program that never blocks.
 const UNLESS_POLL_OF_GO: Trap = Trap::Depending(|it| {
-    const RULES: &[&[Test]] = &[&[is_not(3, 0)], &[is_not(2, NETPOLL_EVENTS)], &[HAS_TRAP_MARK]];
+    const RULES: &[&[Test]] = &[&[is_not(3, 0)], &[is_not(2, NETPOLL_EVENTS)], &[POLL_HAS_TRAP_MARK]];
     if it.is_go { Trap::If(RULES) } else { Trap::Always }
 });
 /// For a syscall that matters only on IP sockets.
@@ -149,7 +152,7 @@ macro_rules! table {
 
 /// Returns the name of a syscall, for the diagnostic log.
 pub fn name_of(number: i64) -> &'static str {
-    NAMES.iter().find(|(known, _)| *known == number).map_or("unknown", |(_, name)| name.trim_start_matches("SYS_"))
+    syscall_names().find(|(known, _)| *known == number).map_or("unknown", |(_, name)| name)
 }
 
 /// Returns the number and the name of each syscall that `libc` names.
@@ -157,7 +160,7 @@ pub fn syscall_names() -> impl Iterator<Item = (i64, &'static str)> {
     NAMES.iter().filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
 }
 
-// Each row has syscall numbers, and their class. Syscalls that `libc` does not name yet are numbers.
+// Each row has syscall numbers, and their class. Those that `libc` does not name have no `SYS_`.
 table! {
     // Time.
     (&[SYS_clock_gettime], stop(time::clock_gettime)),
@@ -301,7 +304,8 @@ table! {
     (&[SYS_tkill, SYS_tgkill, SYS_rt_tgsigqueueinfo], stop(signals::tgkill)),
     (&[SYS_pidfd_send_signal], stop(signals::pidfd_send_signal)),
     (&[SYS_signalfd, SYS_signalfd4], stop(signals::signalfd)),
-    (&[SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack], Pass),
+    (&[SYS_rt_sigaction], if RESTARTS_AFTER_SIGNAL_STOP { Pass } else { Observed(signals::sigaction) }),
+    (&[SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack], Pass),
 
     // The machine: one CPU, and one scheduling order whatever the priorities.
     (&[SYS_uname], file_stop(system::uname)),
@@ -347,7 +351,7 @@ table! {
     (&[
         SYS_clone3, SYS_openat2, SYS_epoll_pwait2, SYS_futex_waitv, SYS_sched_getattr, SYS_sched_setattr,
         SYS_process_madvise, SYS_process_mrelease, SYS_fchmodat2, SYS_mseal,
-        333, 335, 336, // io_pgetevents, uretprobe, uprobe
+        IO_PGETEVENTS, URETPROBE, UPROBE,
         451, 453, // cachestat, map_shadow_stack
         454, 455, 456, // futex_wake, futex_wait, futex_requeue
         457, 458, // statmount, listmount
@@ -355,12 +359,12 @@ table! {
         463, 464, 465, 466, // setxattrat, getxattrat, listxattrat, removexattrat
         467, 468, 469, 470, 471, // open_tree_attr, file_getattr, file_setattr, listns, rseq_slice_yield
     ], Refuse(Errno::NOSYS)),
-    // Obsolete syscalls, and those that x86-64 never had.
+    // Obsolete syscalls, and those that Linux has never implemented.
     (&[
         SYS_getdents, SYS_uselib, SYS_ustat, SYS_sysfs, SYS__sysctl, SYS_nfsservctl, SYS_lookup_dcookie,
         SYS_getpmsg, SYS_putpmsg, SYS_afs_syscall, SYS_tuxcall, SYS_security, SYS_vserver,
         SYS_set_thread_area, SYS_get_thread_area, SYS_epoll_ctl_old, SYS_epoll_wait_old,
-        174, 177, 178, // create_module, get_kernel_syms, query_module
+        CREATE_MODULE, GET_KERNEL_SYMS, QUERY_MODULE,
     ], Refuse(Errno::NOSYS)),
 }
 
@@ -371,26 +375,28 @@ mod tests {
     use test_needs::needs;
 
     use super::{LAST_SYSCALL, TABLE};
+    use crate::arch::{OWN_SYSCALLS, has_syscall};
     use crate::syscalls::class_of;
 
     #[test]
-    fn every_number_of_x86_64_has_exactly_one_row() {
+    fn every_number_has_exactly_one_row() {
         let mut numbers: Vec<_> = TABLE.iter().flat_map(|(numbers, _)| *numbers).copied().collect();
+        numbers.retain(|number| has_syscall(*number));
         numbers.sort_unstable();
-        // Linux has left a gap, so that all architectures share the numbers from 424 on.
-        assert_eq!(numbers, (0..=336).chain(424..=LAST_SYSCALL).collect::<Vec<_>>());
+        assert_eq!(numbers, OWN_SYSCALLS.iter().cloned().flatten().chain(424..=LAST_SYSCALL).collect::<Vec<_>>());
     }
 
     #[needs(cc)]
     #[test]
     fn every_syscall_in_the_headers_of_the_kernel_has_a_row() {
-        let args = ["-E", "-dM", "-include", "asm/unistd_64.h", "-x", "c", "/dev/null"];
+        let args = ["-E", "-dM", "-include", "asm/unistd.h", "-x", "c", "/dev/null"];
         let macros = String::from_utf8(Command::new("cc").args(args).output().unwrap().stdout).unwrap();
-        let syscalls: Vec<_> =
-            macros.lines().filter_map(|line| line.strip_prefix("#define __NR_")?.split_once(' ')).collect();
-        assert!(syscalls.len() > 300, "{macros}");
-        let missing: Vec<_> =
-            syscalls.iter().filter(|(_, number)| class_of(number.parse().unwrap()).is_none()).collect();
+        let definitions = macros.lines().filter_map(|line| line.strip_prefix("#define __NR")?.split_once(' '));
+        let mut syscalls: Vec<_> =
+            definitions.filter_map(|(name, number)| Some((name, number.parse().ok()?))).collect();
+        syscalls.retain(|(name, _)| !["_syscalls", "_arch_specific_syscall"].contains(name));
+        assert!(syscalls.len() > 280, "{macros}");
+        let missing: Vec<_> = syscalls.iter().filter(|(_, number)| class_of(*number).is_none()).collect();
         assert!(missing.is_empty(), "syscalls without a row: {missing:?}");
     }
 }

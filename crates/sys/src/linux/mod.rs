@@ -1,7 +1,5 @@
 //! What only the supervisor and the isolation of nodes need.
 
-#[cfg(target_arch = "x86_64")]
-mod cpu;
 mod cpu_clocks;
 mod fork;
 mod input_signal;
@@ -9,18 +7,11 @@ pub mod ipc;
 pub mod ptrace;
 mod reset;
 mod shared_memory;
-#[cfg(target_arch = "x86_64")]
 pub mod syscall_hook;
-#[cfg(target_arch = "x86_64")]
-mod tsc;
 
-#[cfg(target_arch = "x86_64")]
-pub use cpu::cpuid;
 pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
 pub use fork::fork;
 pub use input_signal::unblock_stdin_on;
 pub use nix::unistd::ForkResult;
 pub use reset::{close_other_fds_on_exec, reset_signal_action, reset_signal_actions};
 pub use shared_memory::SharedMemory;
-#[cfg(target_arch = "x86_64")]
-pub use tsc::TscTrap;

@@ -91,30 +91,26 @@ pub fn set_sigmask(tid: Pid, mask: u64) -> io::Result<()> {
     })
 }
 
-/// Returns the x87, SSE and AVX registers of a thread, as bytes that are equal if the registers are (`PTRACE_GETREGSET`).
+/// Reads as much of a register set as fits into `bytes`, and returns how much that is (`PTRACE_GETREGSET`).
 ///
 /// # Errors
-/// `ESRCH`.
-#[cfg(target_arch = "x86_64")]
-pub fn vector_registers(tid: Pid) -> io::Result<Vec<u8>> {
-    const NT_X86_XSTATE: usize = 0x202;
-    /// The end of the registers of AVX-512 in the layout of `xsave`.
-    const MAX_BYTES: usize = 2_688;
-    /// These tell the last x87 instruction, and which registers the CPU has saved.
-    const BOOKKEEPING: [std::ops::Range<usize>; 2] = [6..24, 416..576];
-    let read = |set: usize| {
-        let mut bytes = vec![0_u8; MAX_BYTES];
-        let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
-        // SAFETY: The kernel writes at most `iov_len` bytes to `bytes`, and their number to `buffer`.
-        check(unsafe { libc::ptrace(libc::PTRACE_GETREGSET, tid.as_raw(), number(set), &raw mut buffer) })?;
-        for range in BOOKKEEPING {
-            bytes[range].fill(0);
-        }
-        bytes.truncate(buffer.iov_len);
-        Ok(bytes)
-    };
-    // A CPU without `xsave` has no AVX either.
-    read(NT_X86_XSTATE).or_else(|_: io::Error| read(libc::NT_PRFPREG as usize))
+/// `ESRCH`, or `EINVAL` if the CPU has no such set or the length does not suit it.
+pub fn read_register_set(tid: Pid, set: i32, bytes: &mut [u8]) -> nix::Result<usize> {
+    let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+    // SAFETY: The kernel writes at most `iov_len` bytes to `bytes`, and their number to `buffer`.
+    let result = unsafe { libc::ptrace(libc::PTRACE_GETREGSET, tid.as_raw(), number(set as usize), &raw mut buffer) };
+    Errno::result(result).map(|_| buffer.iov_len)
+}
+
+/// Replaces the beginning of a register set (`PTRACE_SETREGSET`).
+///
+/// # Errors
+/// `ESRCH`, or the kernel refuses the values.
+pub fn write_register_set(tid: Pid, set: i32, bytes: &[u8]) -> nix::Result<()> {
+    let mut buffer = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
+    // SAFETY: The kernel reads at most `iov_len` bytes of `bytes`, and writes only their number, to `buffer`.
+    let result = unsafe { libc::ptrace(libc::PTRACE_SETREGSET, tid.as_raw(), number(set as usize), &raw mut buffer) };
+    Errno::result(result).map(drop)
 }
 
 /// Sends `SIGSTOP` to one thread of a process (`tgkill`). Unlike a request, this works from any thread, and while the
@@ -300,16 +296,17 @@ mod tests {
         assert_eq!(queues.map(Result::unwrap), [1 << (libc::SIGSTOP - 1), 0]);
     }
 
-    #[cfg(target_arch = "x86_64")]
     #[needs(ptrace)]
     #[test]
-    fn vector_registers_include_the_control_word_of_sse() {
-        const DEFAULT_MXCSR: u16 = 0x1f80;
-        let tracee = stopped_tracee();
-        let bytes = vector_registers(tracee);
+    fn a_register_set_is_replaced() {
+        let (tracee, mut bytes) = (stopped_tracee(), [0; 1_024]);
+        let length = read_register_set(tracee, libc::NT_PRSTATUS, &mut bytes).unwrap();
+        bytes[..8].copy_from_slice(b"register");
+        let written = write_register_set(tracee, libc::NT_PRSTATUS, &bytes[..length]);
+        let mut first = [0; 8];
+        let read = read_register_set(tracee, libc::NT_PRSTATUS, &mut first);
         end(tracee);
-        let bytes = bytes.unwrap();
-        assert_eq!(u16::from_le_bytes([bytes[24], bytes[25]]) & !0x3f, DEFAULT_MXCSR);
+        assert_eq!((length, written, read, &first), (size_of::<libc::user_regs_struct>(), Ok(()), Ok(8), b"register"));
     }
 
     #[needs(ptrace)]

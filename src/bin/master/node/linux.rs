@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use splitbrain_container::{self as container, receive_config};
 use splitbrain_host::diagnostic_log;
 use splitbrain_host::features::HostFeature;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_supervisor)]
 use splitbrain_supervisor as supervisor;
 
 use crate::node::be_a_node;
@@ -28,7 +28,7 @@ pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
             }
         }
         "first" => return container::run_first_process(&words.command()?),
-        #[cfg(target_arch = "x86_64")]
+        #[cfg(has_supervisor)]
         "supervise" => return supervisor::supervise(&receive_config()?, &words.command()?),
         "probe" => {
             let feature =
@@ -36,7 +36,7 @@ pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
             follow()?;
             return Ok(probe(*feature));
         }
-        #[cfg(target_arch = "x86_64")]
+        #[cfg(has_supervisor)]
         "traced" => match supervisor::exec_traced(json(&mut words)?, &words.command()?)? {},
         "within" => {
             let (first, folder) = (read(&words.next()?)?, words.next()?);
@@ -60,15 +60,15 @@ fn json<T: serde::de::DeserializeOwned>(words: &mut Words) -> io::Result<T> {
 /// Tries a feature in this process, and prints the reason if that fails.
 fn probe(feature: HostFeature) -> ExitCode {
     let result = match feature {
-        #[cfg(target_arch = "x86_64")]
+        #[cfg(has_supervisor)]
         HostFeature::Ptrace => supervisor::probe_ptrace(),
-        #[cfg(target_arch = "x86_64")]
+        #[cfg(has_supervisor)]
         HostFeature::Breakpoints => supervisor::probe_breakpoints(),
-        #[cfg(target_arch = "x86_64")]
-        HostFeature::CpuidFaulting => supervisor::probe_cpuid_faulting(),
-        #[cfg(not(target_arch = "x86_64"))]
-        HostFeature::Ptrace | HostFeature::Breakpoints | HostFeature::CpuidFaulting => {
-            Err(io::Error::other("the supervisor requires x86-64"))
+        #[cfg(has_supervisor)]
+        HostFeature::InstructionTraps => supervisor::probe_instruction_traps(),
+        #[cfg(not(has_supervisor))]
+        HostFeature::Ptrace | HostFeature::Breakpoints | HostFeature::InstructionTraps => {
+            Err(io::Error::other("the supervisor does not support this architecture"))
         }
         HostFeature::FixedAddresses => container::probe_fixed_addresses(),
         HostFeature::Mounts => container::probe_mounts(None),

@@ -34,6 +34,7 @@ use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_threa
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
 use splitbrain_host::platform::{Linux, Platform as _};
+use splitbrain_sys::arch;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::command::exec_program;
@@ -224,8 +225,7 @@ fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
     refused.extend([libc::SYS_mount, libc::SYS_fsopen]);
     if !sandbox.may_link {
         refused.extend([libc::SYS_symlinkat, libc::SYS_mknodat]);
-        #[cfg(target_arch = "x86_64")]
-        refused.extend([libc::SYS_symlink, libc::SYS_mknod]);
+        refused.extend([arch::SYS_symlink, arch::SYS_mknod].into_iter().filter(|number| arch::has_syscall(*number)));
     }
     // The filter of socket families refuses `io_uring` and the x32 numbers of all syscalls.
     let rules: BTreeMap<_, _> = refused.into_iter().map(|call| (call, Vec::new())).collect();

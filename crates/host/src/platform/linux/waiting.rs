@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use rustix::net::{AddressFamily, SocketType, sockopt};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use splitbrain_sys::arch;
 
 pub(super) fn waits_without_timeout(thread: &Path) -> Option<bool> {
     let text = fs::read_to_string(thread.join("syscall")).ok()?;
@@ -20,12 +21,9 @@ pub(super) fn waits_without_timeout(thread: &Path) -> Option<bool> {
         libc::SYS_ppoll => argument(2)? == 0,
         libc::SYS_pselect6 => argument(4)? == 0,
         libc::SYS_epoll_pwait => is_negative_int(argument(3)?),
-        #[cfg(target_arch = "x86_64")]
-        libc::SYS_poll => is_negative_int(argument(2)?),
-        #[cfg(target_arch = "x86_64")]
-        libc::SYS_select => argument(4)? == 0,
-        #[cfg(target_arch = "x86_64")]
-        libc::SYS_epoll_wait => is_negative_int(argument(3)?),
+        arch::SYS_poll => is_negative_int(argument(2)?),
+        arch::SYS_select => argument(4)? == 0,
+        arch::SYS_epoll_wait => is_negative_int(argument(3)?),
         _ => false,
     })
 }

@@ -6,14 +6,17 @@
 //! Deliberately missing: jumps between the last instructions before a syscall that are indirect, or come from afar.
 
 use iced_x86::{ConstantOffsets, Decoder, DecoderOptions, Instruction, Mnemonic};
+use splitbrain_sys::arch::HOOK;
 
 use crate::abi::Address;
-use crate::instructions::{INT3, length_of_last_instruction};
+use crate::arch::x86_64::functions::length_of_last_instruction;
+use crate::arch::x86_64::registers::Registers;
 
 /// How far from a site its function is assumed to reach.
 pub const SEARCHED_BYTES: u64 = 1 << 12;
 /// How much code is decoded to find the start of an instruction.
 const DECODED_BYTES: usize = 96;
+const INT3: u8 = 0xcc;
 const JUMP: u8 = 0xe9;
 const JUMP_BYTES: u64 = 5;
 
@@ -96,6 +99,39 @@ impl MovedInstruction {
         }
         Some(bytes)
     }
+}
+
+/// Returns the code of the hook.
+pub fn hook_code() -> &'static [u8] {
+    &HOOK.code
+}
+
+/// If a thread has stopped within the hook, returns its registers before or after the `syscall` instruction.
+pub fn leave_hook(
+    Registers(mut registers): Registers,
+    hook: Address,
+    saved: impl FnOnce() -> [u64; 6],
+) -> Option<Registers> {
+    let offset = registers.rip.wrapping_sub(hook);
+    if offset >= HOOK.code.len() as u64 {
+        return None;
+    }
+    let [rsp, site, rax, rsi, rdi, flags] = saved();
+    if offset >= HOOK.saving {
+        registers.rsp = rsp;
+    }
+    if offset < HOOK.saved {
+        registers.rip = registers.r11;
+        return Some(Registers(registers));
+    }
+    (registers.rsi, registers.rdi, registers.eflags) = (rsi, rdi, flags);
+    if offset < HOOK.logged {
+        (registers.rip, registers.rax) = (site, rax);
+    } else {
+        let next = site.wrapping_add(2);
+        (registers.rip, registers.rcx, registers.r11) = (next, next, flags);
+    }
+    Some(Registers(registers))
 }
 
 fn displacement(from: Address, to: Address) -> Option<[u8; 4]> {

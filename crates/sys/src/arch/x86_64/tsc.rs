@@ -18,9 +18,9 @@ static PREVIOUS_ACTION: OnceLock<nix::Result<SigAction>> = OnceLock::new();
 
 /// While this exists, `rdtsc` traps in the thread that has made it, and a signal handler supplies the result.
 #[derive(Debug)]
-pub struct TscTrap(PhantomData<*const ()>);
+pub struct TraceeMode(PhantomData<*const ()>);
 
-impl TscTrap {
+impl TraceeMode {
     /// Replaces the process's handler for `SIGSEGV`. Any other fault still ends the process.
     ///
     /// # Errors
@@ -43,7 +43,7 @@ impl TscTrap {
     }
 }
 
-impl Drop for TscTrap {
+impl Drop for TraceeMode {
     fn drop(&mut self) {
         set_mode(PR_TSC_ENABLE);
     }
@@ -88,7 +88,7 @@ mod tests {
     fn a_thread_that_traps_still_reads_a_rising_counter() {
         // SAFETY: Every x86-64 CPU has the instruction.
         let read = || unsafe { std::arch::x86_64::_rdtsc() };
-        let (before, trap) = (read(), TscTrap::set().unwrap());
+        let (before, trap) = (read(), TraceeMode::set().unwrap());
         let mut mode = 0;
         // SAFETY: The pointer is valid for one integer.
         unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) };

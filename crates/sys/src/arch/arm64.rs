@@ -1,0 +1,42 @@
+//! arm64.
+
+/// `e_machine` of an ELF file.
+pub const ELF_MACHINE: u16 = 183;
+/// Tells gdb the layout of the registers.
+pub const GDB_TARGET: &str = "<target><architecture>aarch64</architecture><osabi>GNU/Linux</osabi></target>";
+/// The end of the addresses that the kernel chooses for a program. Some kernels have fewer.
+pub const USER_SPACE_END: u64 = 1 << 48;
+/// The end of those that a program can ask for, if the CPU has larger addresses.
+pub const MAX_USER_SPACE_END: u64 = 1 << 52;
+
+/// What the traps that only some hosts have give a user.
+pub const TRAPS_PURPOSE: &str = "virtual time in the CPU's counter";
+/// What happens without them.
+pub const TRAPS_CONSEQUENCE: &str = "a program that reads `CNTVCT_EL0` sees real time, and may not repeat";
+/// How to get them.
+pub const TRAPS_REMEDY: &str = "use Linux 6.12 or later";
+
+/// Stands for CPU settings that a tracer shares with its tracees for speed. There are none.
+#[derive(Debug)]
+pub struct TraceeMode(());
+
+impl TraceeMode {
+    /// Gives the calling thread these settings.
+    ///
+    /// # Errors
+    /// Never.
+    pub fn set() -> nix::Result<Self> {
+        Ok(Self(()))
+    }
+
+    /// Calls `start` without them.
+    pub fn suspended<T>(&self, start: impl FnOnce() -> T) -> T {
+        start()
+    }
+}
+
+/// Gives the calling thread the settings of [`TraceeMode`].
+pub fn enter_tracee_mode() {}
+
+/// Undoes [`enter_tracee_mode`].
+pub fn leave_tracee_mode() {}

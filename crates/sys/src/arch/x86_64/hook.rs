@@ -1,0 +1,199 @@
+//! The machine code with which a tracee answers reads and writes on sockets from shared memory. This process only copies
+//! the code, and never executes it.
+//!
+//! The hook is entered instead of a `syscall` instruction, whose address is in `r11`. It either *declines*, and jumps
+//! to that instruction with the original arguments, or logs the call, and continues after the instruction with the
+//! registers that the kernel would leave. It makes no syscall, and does not touch the program's stack. On entry it saves
+//! `rsp`, `r11`, `rax`, `rsi`, `rdi` and `rflags`.
+
+use nix::libc;
+
+use crate::linux::syscall_hook::*;
+
+const HOOK_BYTES: usize = 640;
+
+/// The code, and the offsets at which its state changes.
+#[derive(Debug)]
+#[repr(C)]
+pub struct Hook {
+    /// It must be at the start of the shared memory.
+    pub code: [u8; HOOK_BYTES],
+    /// Before this, only `rcx` has changed. From here on, `rsp` is saved.
+    pub saving: u64,
+    /// From here on, all registers are saved, and the call is not in the log.
+    pub saved: u64,
+    /// From here to the end, the call is in the log, and `rax` has its result.
+    pub logged: u64,
+}
+
+// SAFETY: The assembly below defines the symbol with this size and alignment, in read-only memory.
+unsafe extern "C" {
+    /// The hook.
+    #[link_name = "splitbrain_syscall_hook"]
+    pub safe static HOOK: Hook;
+}
+
+std::arch::global_asm!(
+    r#"
+    .pushsection .rodata.splitbrain_syscall_hook, "a"
+    .set .Lslot_fd, 0
+    .set .Lslot_received, 4
+    .set .Lslot_consumed, 8
+    .set .Lslot_room, 12
+    .set .Lslot_flags, 16
+    .set .Lslot_bit, 20
+    .set .Lslot_peer_bit, 24
+    .balign 8
+    .globl splitbrain_syscall_hook
+splitbrain_syscall_hook:
+.Lhook:
+    mov ecx, [rip + .Lhook + {limit}]
+    jrcxz .Lhook_off
+    mov [rip + .Lhook + {saved}], rsp
+    jmp .Lhook_saving
+.Lhook_off:
+    jmp r11
+
+.Lhook_saving:
+    mov [rip + .Lhook + {saved} + 8], r11
+    mov [rip + .Lhook + {saved} + 16], rax
+    mov [rip + .Lhook + {saved} + 24], rsi
+    mov [rip + .Lhook + {saved} + 32], rdi
+    lea rsp, [rip + .Lhook + {saved} + 48]
+    pushfq
+.Lhook_saved:
+    cld
+    cmp ecx, [rip + .Lhook + {count}]
+    jbe .Lhook_decline
+    # The length must be from 1 to 2^30, and the buffer must end within user space.
+    lea rcx, [rdx - 1]
+    shr rcx, 30
+    jnz .Lhook_decline
+    lea rcx, [rsi + rdx + 4095]
+    or rcx, rsi
+    shr rcx, 47
+    jnz .Lhook_decline
+    # r11 becomes the address of the slot, and rcx its offset in the table.
+    mov ecx, edi
+    and ecx, {slots} - 1
+    imul ecx, ecx, {entry_bytes}
+    lea r11, [rip + .Lhook + {slot_table}]
+    add r11, rcx
+    cmp edi, [r11 + .Lslot_fd]
+    jne .Lhook_decline
+    cmp rax, {read}
+    je .Lhook_read
+    cmp rax, {write}
+    je .Lhook_write
+    test r8, r8
+    jnz .Lhook_decline
+    test r10d, {unknown_flags}
+    jnz .Lhook_decline
+    cmp rax, {sendto}
+    je .Lhook_write
+    cmp rax, {recvfrom}
+    jne .Lhook_decline
+
+.Lhook_read:
+    mov eax, [r11 + .Lslot_received]
+    sub eax, [r11 + .Lslot_consumed]
+    cmp eax, edx
+    cmova eax, edx
+    jae .Lhook_copy
+    test dword ptr [r11 + .Lslot_flags], {is_complete}
+    jz .Lhook_decline
+    mov edi, [r11 + .Lslot_peer_bit]
+    test edi, [rip + .Lhook + {written}]
+    jnz .Lhook_decline
+    test eax, eax
+    jnz .Lhook_copy
+    mov rax, -{eagain}
+    test dword ptr [r11 + .Lslot_flags], {is_nonblocking}
+    jnz .Lhook_log
+    cmp qword ptr [rip + .Lhook + {saved} + 16], {recvfrom}
+    jne .Lhook_decline
+    test r10d, {dontwait}
+    jnz .Lhook_log
+.Lhook_decline:
+    mov r11, [rip + .Lhook + {saved} + 8]
+    mov rax, [rip + .Lhook + {saved} + 16]
+    mov rsi, [rip + .Lhook + {saved} + 24]
+    mov rdi, [rip + .Lhook + {saved} + 32]
+    popfq
+    mov rsp, [rip + .Lhook + {saved}]
+    jmp r11
+
+.Lhook_copy:
+    mov rdi, rsi
+    imul ecx, ecx, {box_bytes} / {entry_bytes}
+    add ecx, [r11 + .Lslot_consumed]
+    lea rsi, [rip + .Lhook + {inboxes}]
+    add rsi, rcx
+    mov ecx, eax
+    rep movsb
+    add [r11 + .Lslot_consumed], eax
+    jmp .Lhook_log
+
+.Lhook_write:
+    cmp edx, {box_bytes}
+    ja .Lhook_decline
+    cmp edx, [r11 + .Lslot_room]
+    ja .Lhook_decline
+    imul ecx, [rip + .Lhook + {count}], {box_bytes}
+    lea rdi, [rip + .Lhook + {outboxes}]
+    add rdi, rcx
+    mov ecx, edx
+    rep movsb
+    sub [r11 + .Lslot_room], edx
+    mov eax, edx
+    mov ecx, [r11 + .Lslot_bit]
+    or [rip + .Lhook + {written}], ecx
+
+.Lhook_log:
+    imul ecx, [rip + .Lhook + {count}], {entry_bytes}
+    lea rsi, [rip + .Lhook + {log}]
+    add rsi, rcx
+    mov rcx, [rip + .Lhook + {saved} + 8]
+    mov [rsi], rcx
+    mov rdi, [rip + .Lhook + {saved} + 16]
+    mov [rsi + 8], rdi
+    mov edi, [r11 + .Lslot_fd]
+    mov [rsi + 16], rdi
+    mov [rsi + 24], edx
+    mov [rsi + 28], eax
+    inc dword ptr [rip + .Lhook + {count}]
+.Lhook_logged:
+    add rcx, 2
+    mov rsi, [rip + .Lhook + {saved} + 24]
+    mov rdi, [rip + .Lhook + {saved} + 32]
+    mov r11, [rsp]
+    popfq
+    mov rsp, [rip + .Lhook + {saved}]
+    jmp rcx
+
+    .org .Lhook + {hook_bytes}
+    .quad .Lhook_saving - .Lhook, .Lhook_saved - .Lhook, .Lhook_logged - .Lhook
+    .popsection
+    "#,
+    limit = const LIMIT,
+    count = const COUNT,
+    written = const WRITTEN,
+    saved = const SAVED,
+    log = const LOG,
+    slot_table = const SLOT_TABLE,
+    inboxes = const INBOXES,
+    outboxes = const OUTBOXES,
+    slots = const SLOTS,
+    entry_bytes = const ENTRY_BYTES,
+    box_bytes = const BOX_BYTES,
+    hook_bytes = const HOOK_BYTES,
+    is_complete = const IS_COMPLETE,
+    is_nonblocking = const IS_NONBLOCKING,
+    read = const libc::SYS_read,
+    write = const libc::SYS_write,
+    sendto = const libc::SYS_sendto,
+    recvfrom = const libc::SYS_recvfrom,
+    eagain = const libc::EAGAIN,
+    dontwait = const libc::MSG_DONTWAIT,
+    unknown_flags = const !(libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL),
+);

@@ -1,0 +1,50 @@
+//! x86-64.
+
+mod hook;
+mod tsc;
+
+use std::cell::Cell;
+
+pub use self::hook::{HOOK, Hook};
+pub use self::tsc::TraceeMode;
+
+/// `e_machine` of an ELF file.
+pub const ELF_MACHINE: u16 = 62;
+/// Tells gdb the layout of the registers.
+pub const GDB_TARGET: &str = "<target><architecture>i386:x86-64</architecture><osabi>GNU/Linux</osabi></target>";
+/// The end of the addresses that the kernel chooses for a program.
+pub const USER_SPACE_END: u64 = (1 << 47) - 4_096;
+/// The end of those that a program can ask for, with five levels of page tables.
+pub const MAX_USER_SPACE_END: u64 = (1 << 56) - 4_096;
+
+/// What the traps that only some hosts have give a user.
+pub const TRAPS_PURPOSE: &str = "hiding the CPU's random number generator";
+/// What happens without them.
+pub const TRAPS_CONSEQUENCE: &str = "a program that uses `rdrand` or `rdseed` may not repeat";
+/// How to get them.
+pub const TRAPS_REMEDY: &str = "use a CPU with the flag `cpuid_fault` in /proc/cpuinfo";
+
+thread_local! {
+    static TRAP: Cell<Option<TraceeMode>> = const { Cell::new(None) };
+}
+
+/// Gives the calling thread the CPU settings of tracees, unless it has them. Only its speed changes.
+///
+/// A new process would inherit the trap for `rdtsc`, and crash. So whatever starts one calls [`leave_tracee_mode`].
+pub fn enter_tracee_mode() {
+    TRAP.set(TRAP.take().or_else(|| TraceeMode::set().ok()));
+}
+
+/// Undoes [`enter_tracee_mode`].
+pub fn leave_tracee_mode() {
+    TRAP.set(None);
+}
+
+/// Returns eax, ebx, ecx and edx for a leaf and subleaf.
+#[must_use]
+#[allow(unused_unsafe, reason = "the intrinsic is safe only in recent versions of Rust")]
+pub fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
+    // SAFETY: Every x86-64 CPU has the instruction, and it accepts any leaf.
+    let result = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
+    [result.eax, result.ebx, result.ecx, result.edx]
+}
