@@ -453,6 +453,17 @@ fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
     assert!(conditions.len() <= 25, "add a method to `Platform` instead: {conditions:#?}");
 }
 
+/// The supervisor's `lib.rs` only leaves out the whole crate.
+#[test]
+fn only_the_arch_modules_name_an_architecture_or_a_register() {
+    const NAMES: [&str; 8] = ["target_arch", "x86_64", "aarch64", "iced_x86", "user_regs_struct", "rip", "rsp", "rax"];
+    let names_one = |file: &SourceFile, line: &str| {
+        let is_exempt = file.name.contains("/arch/") || file.name == "crates/supervisor/src/lib.rs";
+        !is_exempt && line.split(|character| !is_in_identifier(character)).any(|word| NAMES.contains(&word))
+    };
+    assert_none("move this into `arch/`", &lines_where(source_files(), names_one));
+}
+
 #[test]
 fn no_module_allows_dead_code() {
     let is_blanket = |file: &&SourceFile| {

@@ -30,7 +30,7 @@ fn the_machine_does_not_depend_on_how_master_starts() {
     let facts = output_of(directory.path(), &script);
     // Without `user=`, sockets belong to whoever runs the test.
     let owner = format!("00000000 {:5} ", rustix::process::geteuid().as_raw());
-    assert_output!(facts.replace(&owner, "00000000     0 "));
+    assert_output!(facts.replace(&owner, "00000000     0 ").replace(std::env::consts::ARCH, "ARCH"));
     let cpu = last_allowed_cpu();
     let wrappers = format!("env --block-signal=WINCH nice taskset -c {cpu}");
     let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec {wrappers}");

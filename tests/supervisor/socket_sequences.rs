@@ -20,6 +20,18 @@ fn socket_calls_have_the_results_of_linux() {
     assert_seeds_agree(directory.path(), 0, 300);
 }
 
+/// For `.ci/arm64`, where more would take hours.
+#[cfg(target_arch = "aarch64")]
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_thousand_sequences_have_the_results_of_linux() {
+    let directory = directory_with(&["cc"], "socket_sequences.c");
+    for first in (0..1_000).step_by(250) {
+        assert_seeds_agree(directory.path(), first, 250);
+    }
+}
+
 #[needs(cc, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]

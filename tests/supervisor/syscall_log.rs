@@ -62,6 +62,8 @@ fn portable(log: &str) -> String {
     text
 }
 
+// The snapshot has syscalls that arm64 lacks.
+#[cfg(target_arch = "x86_64")]
 #[needs(ptrace, cc, fixed_addresses)]
 #[test]
 fn files_signals_and_exits_appear_as_the_program_sees_them() {

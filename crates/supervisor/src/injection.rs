@@ -107,8 +107,10 @@ impl Injection<'_> {
 
     /// Like the functions below, returns `None` if the thread has been killed.
     fn execute(&mut self, number: i64, args: [u64; 6]) -> Option<i64> {
-        // Filters have to see the first argument, and would refuse a `socket` of an unknown family.
-        self.is_at_entry &= KEEPS_FIRST_ARG;
+        if !KEEPS_FIRST_ARG {
+            // Filters would see the first argument of the program's syscall, so the entry is made again.
+            self.is_at_entry = false;
+        }
         self.go_to_entry(args)?;
         self.saved_registers.replaced_by(number, args).store(self.tid).ok()?;
         ptrace::syscall(self.tid.as_pid(), None).ok()?;

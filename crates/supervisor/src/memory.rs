@@ -14,9 +14,9 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use rustix::io::Errno;
 
 use crate::abi::{Address, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, UIO_MAXIOV};
+use crate::arch::{MAX_USER_SPACE_END, USER_SPACE_END};
 use crate::ids::{Pid, Tid};
 use crate::read_cache;
-use splitbrain_sys::arch::{MAX_USER_SPACE_END, USER_SPACE_END};
 
 /// The memory of a stopped thread, as its syscalls can access it.
 #[derive(Clone, Copy)]

@@ -59,7 +59,7 @@ pub struct Process {
     pidfd: Option<OwnedFd>,
     /// Whether it has created a signalfd, which is readable only when the process itself polls it.
     pub has_signalfd: bool,
-    /// The signals whose last handler has had `SA_RESTART`, if the supervisor has to know.
+    /// The signals whose action has `SA_RESTART`. Tracked only without `RESTARTS_AFTER_SIGNAL_STOP`.
     pub restarting_signals: u64,
     pub vdso_clock: VdsoClock,
     pub spin: ProcessSpin,

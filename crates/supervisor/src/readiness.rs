@@ -11,7 +11,7 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::event::{PollFd, PollFlags, poll};
 
-use crate::abi::{Address, Plain as _, Pollfd, Timespec, encode_all};
+use crate::abi::{Address, Pollfd, Timespec, encode_all};
 use crate::action::SyscallAction::{PassThrough, Unsupported};
 use crate::action::{Handled, execute, rewrite};
 use crate::arch;
@@ -24,6 +24,9 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::pending_signals;
 use crate::wait::{Channel, EventWait, WaitReason};
+
+/// Without `poll`, the zero timeout of `ppoll` follows the `pollfd`s in the scratch area.
+const POLL_TIMEOUT_BYTES: usize = if arch::has_syscall(arch::SYS_poll) { 0 } else { size_of::<Timespec>() };
 
 /// The kernel's `DEFAULT_POLLMASK`, for files that never block.
 const ALWAYS_READY: PollFlags = PollFlags::IN.union(PollFlags::OUT).union(PollFlags::RDNORM).union(PollFlags::WRNORM);
@@ -99,7 +102,7 @@ impl Supervisor {
         if let Some(interruption) = interruption() {
             return interruption;
         }
-        if (size_of_val(&pollfds[..]) + size_of::<Timespec>()) as u64 > VDSO_DATA_OFFSET {
+        if (size_of_val(&pollfds[..]) + POLL_TIMEOUT_BYTES) as u64 > VDSO_DATA_OFFSET {
             return Ok(Unsupported("a poll of over 500 files in an undumpable process"));
         }
         let (poll, address) = self.poll_in_place_of(tid, syscall, &pollfds);
@@ -115,7 +118,7 @@ impl Supervisor {
 
     /// Replaces a syscall by a poll that does not block. Also returns the address of its `pollfd`s.
     pub fn poll_in_place_of(&self, tid: Tid, syscall: &Registers, pollfds: &[Pollfd]) -> (Registers, Address) {
-        let address = self.write_scratch(tid, &[encode_all(pollfds), Timespec::zeroed().to_bytes()].concat());
+        let address = self.write_scratch(tid, &[encode_all(pollfds), vec![0; POLL_TIMEOUT_BYTES]].concat());
         // A program's own seccomp filter is more likely to allow the older syscall.
         let (number, timeout) = match arch::has_syscall(arch::SYS_poll) {
             true => (arch::SYS_poll, 0),

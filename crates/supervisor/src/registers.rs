@@ -20,7 +20,7 @@ const ERESTART_RESTARTBLOCK: i64 = 516;
 /// In the upper half of an `int` argument, which the kernel ignores, this makes the filter stop a syscall
 /// that it otherwise lets pass.
 pub const TRAP_MARK: u32 = 0x7472_6170;
-/// The argument of `epoll_pwait` that gets the mark. This one is marked at its entry, when the filter may no longer see a
+/// The argument of `epoll_pwait` that gets the mark. That syscall is marked at its entry, when the filter may no longer see a
 /// change of the first. Other syscalls get the mark in their fd.
 pub const MARKED_POLL_ARG: usize = 2;
 
@@ -90,7 +90,7 @@ impl Registers {
 
     /// Turns the registers at the exit of a rewritten syscall into those at the exit of `original`.
     pub fn at_exit_of(self, original: &Self) -> Self {
-        // The former would make the kernel continue the rewritten syscall, with its zero timeout.
+        // `ERESTART_RESTARTBLOCK` would make the kernel continue the rewritten syscall, with its zero timeout.
         let result = if self.result() == -ERESTART_RESTARTBLOCK { -ERESTARTNOHAND } else { self.result() };
         self.replaced_by(original.number(), original.args()).with_result(result)
     }

@@ -30,7 +30,9 @@ impl Supervisor {
         {
             // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
             let is_over = self.run_queue.cost - start >= MAX_COST_PER_TURN;
-            if is_over && matches!(resume, Resume::WithRegisters(_)) {
+            // If another thread took the signal, the kernel would restart a syscall without a stop to repair it.
+            let may_pause = |it: &Registers| RESTARTS_AFTER_SIGNAL_STOP || !it.awaits_restart();
+            if is_over && matches!(&resume, Resume::WithRegisters(registers) if may_pause(registers)) {
                 self.make_runnable(tid, resume);
                 break;
             }

@@ -16,6 +16,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#ifdef SYS_fork
+#define raw_fork() syscall(SYS_fork)
+#else
+#define raw_fork() syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)
+#endif
+
 static char buffer[3000000];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int ends[2], counter;
@@ -52,14 +58,14 @@ static void signals(void) {
         alarm(1);
         read(ends[0], buffer, 1);
     }
-    if (syscall(SYS_fork) == 0) {
+    if (raw_fork() == 0) {
         sleep_ms(100);
         _exit(3);
     }
     // The ignored SIGCHLD makes the supervisor restart this.
     sleep_ms(500);
     wait(&counter);
-    int child = syscall(SYS_fork);
+    int child = raw_fork();
     if (child == 0) pause();
     sleep_ms(10);
     kill(child, SIGKILL);

@@ -14,6 +14,7 @@ pub struct FrameRegisters {
     pub sp: Address,
     pub frame_pointer: Address,
     /// The register that a call leaves its return address in, if there is one and its value is known.
+    #[allow(dead_code, reason = "not every architecture has one")]
     pub link: Option<Address>,
 }
 

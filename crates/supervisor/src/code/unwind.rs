@@ -141,8 +141,7 @@ impl FrameRegisters {
         let pc = match row.register(DWARF_RETURN_ADDRESS) {
             Some(RegisterRule::Undefined) => NULL,
             Some(RegisterRule::Offset(offset)) => saved_at(offset)?,
-            // It is still where the call has put it.
-            _ => self.link.or_else(|| saved_at(-8))?,
+            _ => self.unmoved_return_address(sp, memory)?,
         };
         Some(Self { pc, sp, frame_pointer, link: None })
     }

@@ -122,7 +122,7 @@ impl Supervisor {
 fn name_of_io(number: i64) -> Option<&'static str> {
     use libc::*;
 
-    use crate::arch::syscalls::*;
+    use crate::arch::{SYS_creat, SYS_mkdir, SYS_open, SYS_rename, SYS_rmdir, SYS_unlink};
     #[expect(non_upper_case_globals, reason = "libc names them so")]
     Some(match number {
         SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg => "read",

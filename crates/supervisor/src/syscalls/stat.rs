@@ -20,7 +20,7 @@ use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
-use crate::machine::sparse_files::{BLOCK_BYTES, sparse_bytes};
+use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -47,7 +47,7 @@ pub struct FileStatus {
 impl FileStatus {
     fn blocks(&self) -> u64 {
         let bytes = self.sparse_bytes.unwrap_or(self.size.next_multiple_of(FILE_BLOCK_BYTES));
-        if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { bytes / BLOCK_BYTES }
+        if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { bytes / SECTOR_BYTES }
     }
 
     fn to_stat(&self) -> Stat {

@@ -155,9 +155,12 @@ pub fn name_of(number: i64) -> &'static str {
     syscall_names().find(|(known, _)| *known == number).map_or("unknown", |(_, name)| name)
 }
 
-/// Returns the number and the name of each syscall that `libc` names.
+/// Returns the number and the name of each syscall of this architecture that `libc` names.
 pub fn syscall_names() -> impl Iterator<Item = (i64, &'static str)> {
-    NAMES.iter().filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
+    NAMES
+        .iter()
+        .filter(|(number, _)| has_syscall(*number))
+        .filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
 }
 
 // Each row has syscall numbers, and their class. Those that `libc` does not name have no `SYS_`.

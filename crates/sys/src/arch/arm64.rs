@@ -1,4 +1,4 @@
-//! arm64.
+//! arm64. A machine without a supervisor compiles this too, because it needs some of the names.
 
 /// `e_machine` of an ELF file.
 pub const ELF_MACHINE: u16 = 183;

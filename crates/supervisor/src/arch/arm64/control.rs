@@ -1,11 +1,7 @@
 //! Resumes and steps a thread, and sets its hardware breakpoints and watchpoints.
 //!
-//! The rest of the supervisor can rely on what this adds to ptrace:
-//!
-//! 1. A thread that has hit a hardware breakpoint executes that instruction when it is resumed.
-//! 2. A watchpoint stops a thread after the write, and not before it.
-//! 3. One single step goes from a load-exclusive past its store-exclusive. Any trap in between would make that store fail.
-//! 4. A syscall that the kernel restarts has the program's first argument.
+//! Deliberately missing: a remedy for a store-exclusive that fails because an interrupt has come after its load. The
+//! program then repeats the sequence, which matters only if it counts such failures.
 
 use std::io::{self, IoSlice};
 use std::ops::RangeInclusive;
@@ -30,8 +26,9 @@ const NT_ARM_HW_WATCH: i32 = 0x403;
 /// The control word for the four bytes of an instruction, and for writes to eight bytes, both in user space.
 const ON_EXECUTION: u64 = 0xf << 5 | 0b101;
 const ON_WRITE: u64 = 0xff << 5 | 0b10 << 3 | 0b101;
-/// A probe has the first two breakpoints.
+/// The index of the breakpoint for the site of a spin loop. A probe has the two before it.
 const SITE: usize = 2;
+/// The index of the one that the debugger may use.
 const GUESS: usize = 3;
 /// The results that stay within the kernel, and ask for a restart.
 const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
@@ -39,6 +36,13 @@ const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
 type Addresses = [Option<Address>; 4];
 
 /// Resumes a thread, and sets its hardware breakpoints.
+///
+/// The rest of the supervisor can rely on what this adds to ptrace:
+///
+/// 1. A thread that has hit a hardware breakpoint executes that instruction when it is resumed.
+/// 2. A watchpoint stops a thread after the write, and not before it.
+/// 3. One single step goes from a load-exclusive past its store-exclusive. Any trap in between would make that store fail.
+/// 4. A syscall that the kernel restarts has the program's first argument.
 #[derive(Clone, Copy, Default)]
 pub struct ThreadControl {
     breakpoints: Addresses,
@@ -78,7 +82,8 @@ impl ThreadControl {
         };
         if let Some((address, first_arg)) = self.restarted.take()
             && let WaitStatus::Stopped(..) = status
-            && let Some(registers) = Some(Registers::of(tid)?).filter(|it| it.pc() == address)
+            && let registers = Registers::of(tid)?
+            && registers.pc() == address
         {
             // Recent kernels would restart it with the first argument of a rewritten syscall.
             registers.with_target(0, first_arg).store(tid)?;
@@ -207,7 +212,8 @@ pub fn is_amid_atomic(memory: &AddressSpace, address: Address) -> bool {
 
 /// Executes one instruction, or a whole atomic sequence.
 fn step(tid: Tid, run: &mut impl Run) -> io::Result<WaitStatus> {
-    let start = Registers::of(tid)?.pc();
+    let before = Registers::of(tid)?;
+    let start = before.pc();
     let mut code = Vec::from_iter(instruction_at(tid, start));
     if code.first().is_some_and(|it| it.is_exclusive()) {
         let addresses = (start..).step_by(INSTRUCTION_BYTES as usize).skip(1).take(MAX_ATOMIC_INSTRUCTIONS);
@@ -215,16 +221,20 @@ fn step(tid: Tid, run: &mut impl Run) -> io::Result<WaitStatus> {
     }
     let mut status = run(Until::Instruction.into())?;
     let Some(end) = end_of_atomic(&code) else { return Ok(status) };
-    let store = start + end as u64 * INSTRUCTION_BYTES;
     for _ in 0..end {
         if trap_code(status) != Some(libc::TRAP_TRACE) {
             break;
         }
-        let pc = Registers::of(tid)?.pc();
-        if pc <= start || pc > store || pc == store && emulate_store_exclusive(tid, code[end])? {
+        let index = (Registers::of(tid)?.pc().wrapping_sub(start) / INSTRUCTION_BYTES) as usize;
+        if !(1..=end).contains(&index) || code[index].is_store_exclusive() && emulate_store_exclusive(tid, code[index])?
+        {
             break;
         }
         status = run(Until::Instruction.into())?;
+        if status == WaitStatus::Stopped(tid, Signal::SIGSTOP) {
+            // Real time must not decide where a step ends. Nothing has been stored yet.
+            before.with_number(-1).store(tid)?;
+        }
     }
     Ok(status)
 }

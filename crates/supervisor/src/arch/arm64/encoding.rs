@@ -51,11 +51,13 @@ pub fn decode_all(code: &[u8]) -> impl DoubleEndedIterator<Item = Instruction> +
     code.as_chunks().0.iter().map(|bytes| Instruction(u32::from_le_bytes(*bytes)))
 }
 
-/// If some instructions begin with a load-exclusive, returns the index of its store-exclusive.
+/// If some instructions begin with a load-exclusive, returns the index of its last store-exclusive. A compare and swap of
+/// 128 bits has two.
 pub fn end_of_atomic(instructions: &[Instruction]) -> Option<usize> {
-    instructions.first().filter(|it| it.is_exclusive() && it.is_set(22))?;
-    let next = 1 + instructions[1..].iter().take(MAX_ATOMIC_INSTRUCTIONS).position(|it| it.is_exclusive())?;
-    instructions[next].is_store_exclusive().then_some(next)
+    let is_load = |it: &Instruction| it.is_exclusive() && !it.is_store_exclusive();
+    instructions.first().filter(|it| is_load(it))?;
+    let rest = (1..).zip(&instructions[1..]).take(MAX_ATOMIC_INSTRUCTIONS).take_while(|(_, it)| !is_load(it));
+    rest.filter(|(_, it)| it.is_store_exclusive()).map(|(index, _)| index).last()
 }
 
 impl Instruction {
@@ -99,6 +101,16 @@ impl Instruction {
     /// Returns whether it is `svc`, `brk`, `udf` or another instruction that always enters the kernel.
     pub fn raises_exception(self) -> bool {
         self.bits(31, 24) == 0xd4 || self.bits(31, 16) == 0
+    }
+
+    /// Returns whether it is a part of `memcpy` or `memset` in one instruction.
+    pub fn copies_or_fills(self) -> bool {
+        self.0 & 0x3b20_0c00 == 0x1900_0400
+    }
+
+    /// Returns whether it is `dc zva`, which clears the block at the address in `rd`.
+    pub fn clears_block(self) -> bool {
+        self.0 & !0x1f == 0xd50b_7420
     }
 
     /// Returns whether it is `mrs`, which the kernel may emulate.

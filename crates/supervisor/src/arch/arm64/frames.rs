@@ -30,6 +30,11 @@ impl FrameRegisters {
         Some(Self { pc, sp: self.sp.checked_add(bytes)?, link: None, ..self })
     }
 
+    /// Returns the return address of a function that has not moved it. The caller's stack pointer is known.
+    pub fn unmoved_return_address(self, _: Address, _: &AddressSpace) -> Option<Address> {
+        self.link
+    }
+
     /// If this frame returns from a signal handler, returns the one that the signal has interrupted.
     pub fn before_signal(self, memory: &AddressSpace) -> Option<Self> {
         if memory.peek(self.pc) != Some(SIGRETURN) {

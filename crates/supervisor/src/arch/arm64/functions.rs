@@ -83,7 +83,8 @@ fn describe(word: Instruction, address: u64, is_amid_atomic: bool) -> FunctionIn
         }
         _ => None,
     };
-    let can_have_breakpoint = !is_amid_atomic && !word.raises_exception() && !word.reads_system_register();
+    let can_have_breakpoint =
+        !is_amid_atomic && !word.is_store_exclusive() && !word.raises_exception() && !word.reads_system_register();
     // All lengths are equal. These bits tell the class of an instruction, and belong to no address.
     FunctionInstruction { address, shape: word.bits(28, 26).into(), kind, target, can_have_breakpoint }
 }

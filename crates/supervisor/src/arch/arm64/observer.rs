@@ -46,7 +46,7 @@ impl StepObserver {
     /// Decodes the next instruction. Returns `None` if it must not be executed in a single step.
     pub fn before_step(&mut self, memory: &AddressSpace) -> Option<PendingStep> {
         let word = Instruction(memory.peek(self.registers.pc())?);
-        (!word.raises_exception()).then(|| self.decode(word))
+        (!word.raises_exception() && !word.copies_or_fills()).then(|| self.decode(word))
     }
 
     pub fn after_step(&mut self, step: &PendingStep, _: &AddressSpace) -> io::Result<StepEffects> {
@@ -85,6 +85,9 @@ impl StepObserver {
     }
 
     fn accessed_address(&self, word: Instruction) -> Option<Address> {
+        if word.clears_block() {
+            return Some(self.registers.or_zero(word.rd()));
+        }
         let base = self.registers.or_sp(word.rn());
         Some(match word.memory()?.offset {
             MemoryOffset::Immediate(offset) => base.wrapping_add_signed(offset),

@@ -106,7 +106,9 @@ impl Registers {
     }
 
     pub fn with_pc(self, pc: Address) -> Self {
-        self.with_word(PC, pc)
+        /// Set after an indirect branch. It would make the CPU expect a landing pad at the new address.
+        const BRANCH_TYPE: u64 = 0b11 << 10;
+        self.with_word(PC, pc).with_word(PSTATE, self.words[PSTATE] & !BRANCH_TYPE)
     }
 
     pub fn sp(&self) -> Address {
@@ -137,7 +139,8 @@ impl Registers {
         getsiginfo(tid.as_pid()).is_ok_and(|info| info.si_code == libc::SI_USER)
     }
 
-    /// `ThreadControl` remembers by itself that a hardware breakpoint at the next instruction has been hit.
+    /// No register says this. `ThreadControl` remembers a hit, and an injected syscall needs no pass: no lasting
+    /// breakpoint is on an `svc`.
     pub fn past_debug_registers(self) -> Self {
         self
     }

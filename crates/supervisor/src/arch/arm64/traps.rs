@@ -30,7 +30,7 @@ pub const SETUP_SYSCALLS: &[(i64, &[u64])] = &[
     (libc::SYS_prctl, &[PR_PAC_SET_ENABLED_KEYS, ALL_ADDRESS_KEYS, 0]),
 ];
 
-/// Here `std::random_device` makes a syscall by itself.
+/// Here `std::random_device` already makes a syscall.
 pub const RANDOM_DEVICE_CODE: Option<&[u8]> = None;
 
 /// An instruction at which a thread has got `SIGSEGV` because the supervisor has asked for that.
@@ -80,9 +80,11 @@ pub fn is_of_entry_code(_: &Registers) -> bool {
 /// Returns another entry for the auxiliary vector, if this one announces instructions whose results differ between runs.
 pub fn without_random_features(entry: AuxvEntry) -> Option<AuxvEntry> {
     const HWCAP_PACA_AND_PACG: u64 = 0b11 << 30;
+    /// With this, programs would ask the CPU for its model and features.
+    const HWCAP_CPUID: u64 = 1 << 11;
     const HWCAP2_RNG: u64 = 1 << 16;
     let hidden = match entry.a_type {
-        libc::AT_HWCAP => HWCAP_PACA_AND_PACG,
+        libc::AT_HWCAP => HWCAP_PACA_AND_PACG | HWCAP_CPUID,
         libc::AT_HWCAP2 => HWCAP2_RNG,
         _ => return None,
     };

@@ -27,6 +27,11 @@ impl FrameRegisters {
         Some(Self { pc: memory.peek(slot)?, sp: slot + 8, ..self })
     }
 
+    /// Returns the return address of a function that has not moved it. The caller's stack pointer is known.
+    pub fn unmoved_return_address(self, caller_sp: Address, memory: &AddressSpace) -> Option<Address> {
+        memory.peek(caller_sp.checked_sub(8)?)
+    }
+
     /// If this frame returns from a signal handler, returns the one that the signal has interrupted.
     pub fn before_signal(self, memory: &AddressSpace) -> Option<Self> {
         if memory.peek_bytes(self.pc, SIGRETURN.len()) != SIGRETURN {
