@@ -1,4 +1,5 @@
-# An image with splitbrain, Python and a C and C++ compiler. docs/reference/installation.md says how to use it.
+# An image with splitbrain, Python and a C and C++ compiler, for x86-64 or arm64.
+# docs/reference/installation.md says how to use it.
 
 FROM rust:1.94-bookworm AS build
 WORKDIR /source

@@ -142,6 +142,18 @@ use_zig() {
   export PATH="$cache/zig/bin:$PATH" XDG_CACHE_HOME=$cache/zig/cache
 }
 
+# build_static TARGET: builds the programs of a release archive for Linux.
+build_static() {
+  local program
+  export CARGO_PROFILE_RELEASE_STRIP=true
+  use_rust "$RELEASE_RUST" "$1"
+  use_zig
+  for program in master server client; do
+    # Zig provides musl's startup files. A standard library that Cargo has compiled comes without them.
+    cargo-zigbuild rustc --locked --release --target "$1" --package splitbrain --bin "$program" -- -C link-self-contained=no
+  done
+}
+
 # check_for TARGET OPTION...: runs `cargo check`. The setting skips the C code of mimalloc, which needs a cross compiler.
 check_for() {
   cargo check --locked --config "target.$1.mimalloc.rustc-link-lib=[]" --target "$@"
