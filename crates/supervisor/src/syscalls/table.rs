@@ -6,7 +6,7 @@ use rustix::io::Errno;
 use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::arch::syscalls::*;
-use crate::arch::{KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2};
+use crate::arch::{KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};

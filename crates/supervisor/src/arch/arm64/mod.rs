@@ -34,6 +34,9 @@ pub const CLOCK_SOURCE: &str = "arch_sys_counter";
 pub const AUDIT_ARCH: u32 = 0xc000_00b7;
 /// The index of `child_tid` among the arguments of `clone`.
 pub const CLONE_CHILD_TID_ARG: usize = 4;
+/// `libc` lacks it for musl.
+#[expect(non_upper_case_globals, reason = "`libc` names it so")]
+pub const SYS_kexec_file_load: i64 = 294;
 /// The numbers below 424 that are syscalls. From there on, all architectures have the same.
 #[cfg(test)]
 pub const OWN_SYSCALLS: &[std::ops::RangeInclusive<i64>] = &[0..=243, 260..=294];
