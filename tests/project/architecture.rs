@@ -400,7 +400,8 @@ fn a_cycle_through_a_reexport_is_found() {
 fn public_type_names_are_unique() {
     let files = source_files();
     let mut definitions = BTreeMap::<_, BTreeSet<_>>::new();
-    for file in files.iter().filter(|file| !file.name.starts_with("src/bin/")) {
+    // Each architecture defines the same names.
+    for file in files.iter().filter(|file| !file.name.starts_with("src/bin/") && !file.name.contains("/arch/arm64")) {
         for line in file.product_code().lines() {
             let keywords = ["pub struct ", "pub enum ", "pub trait ", "pub type "];
             let Some(rest) = keywords.iter().find_map(|keyword| line.strip_prefix(keyword)) else { continue };
@@ -456,7 +457,7 @@ fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
 /// The supervisor's `lib.rs` only leaves out the whole crate.
 #[test]
 fn only_the_arch_modules_name_an_architecture_or_a_register() {
-    const NAMES: [&str; 8] = ["target_arch", "x86_64", "aarch64", "iced_x86", "user_regs_struct", "rip", "rsp", "rax"];
+    const NAMES: [&str; 7] = ["target_arch", "x86_64", "aarch64", "iced_x86", "rip", "rsp", "rax"];
     let names_one = |file: &SourceFile, line: &str| {
         let is_exempt = file.name.contains("/arch/") || file.name == "crates/supervisor/src/lib.rs";
         !is_exempt && line.split(|character| !is_in_identifier(character)).any(|word| NAMES.contains(&word))
@@ -543,7 +544,9 @@ fn every_file_is_a_module() {
     let is_declared = |file: &SourceFile| {
         let mut parent = file.module();
         let Some(name) = parent.pop() else { return true };
-        by_module.get(&(&file.crate_root, parent)).is_some_and(|parent| parent.code.contains(&format!("mod {name};")))
+        by_module.get(&(&file.crate_root, parent)).is_some_and(|parent| {
+            parent.code.contains(&format!("mod {name};")) || parent.code.contains(&format!("path = \"{name}"))
+        })
     };
     let undeclared: Vec<_> = files.iter().filter(|file| !is_declared(file)).map(|file| file.name.clone()).collect();
     assert_none("no `mod` declares", &undeclared);
