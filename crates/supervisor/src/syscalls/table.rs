@@ -6,7 +6,7 @@ use rustix::io::Errno;
 use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::arch::syscalls::*;
-use crate::arch::{KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load};
+use crate::arch::{HAS_MADV_FREE, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
@@ -131,6 +131,12 @@ const MMAP_RULES: &[&[Test]] = &[
     &[has_any(2, PROT_EXEC)], &[has_any(3, MAP_HUGETLB)],
     &[has_any(2, PROT_WRITE), Test { mask: (MAP_SHARED | MAP_ANONYMOUS) as u32, ..is(3, MAP_SHARED) }],
 ];
+
+#[rustfmt::skip]
+const MADVISE_RULES: &[&[Test]] = &[
+    &[is(2, MADV_HUGEPAGE)], &[has_any(2, !0xf), is_not(2, MADV_DONTDUMP), is_not(2, MADV_DODUMP)], &[is(2, MADV_FREE)],
+];
+const MADVISE_TRAP: Trap = Trap::If(MADVISE_RULES.split_at(MADVISE_RULES.len() - HAS_MADV_FREE as usize).0);
 
 #[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
@@ -274,7 +280,7 @@ table! {
 
     // Memory. The machine has no swap, so locking changes nothing.
     (&[SYS_mmap], stop_if(MMAP_RULES, system::mmap)),
-    (&[SYS_madvise], stop_if(&[&[is(2, MADV_HUGEPAGE)], &[has_any(2, !0xf), is_not(2, MADV_DONTDUMP), is_not(2, MADV_DODUMP)]], system::madvise)),
+    (&[SYS_madvise], Class::Emulate { trap: MADVISE_TRAP, handler: system::madvise, cost: STOP_COST }),
     (&[SYS_mincore], stop(system::mincore)),
     (&[SYS_msync], file_stop(file_syncs::msync)),
     (&[SYS_mprotect], disk_stop(MPROTECT_TRAP, file_syncs::mprotect)),

@@ -46,6 +46,10 @@ pub const KEEPS_FIRST_ARG: bool = false;
 /// Whether the kernel chooses between `EINTR` and a restart by the registers that a tracer leaves at a signal stop.
 pub const RESTARTS_AFTER_SIGNAL_STOP: bool = false;
 
+/// Whether a node has `MADV_FREE`. With it, redis would look for a bug of arm64 kernels in `/proc/self/smaps`, and refuse to
+/// start because a node has no real figures there.
+pub const HAS_MADV_FREE: bool = false;
+
 /// The part of an instruction that a breakpoint replaces.
 pub type BreakpointCode = [u8; 4];
 /// `brk #0`.

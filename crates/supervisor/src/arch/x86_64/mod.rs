@@ -42,6 +42,9 @@ pub const KEEPS_FIRST_ARG: bool = true;
 /// Whether the kernel chooses between `EINTR` and a restart by the registers that a tracer leaves at a signal stop.
 pub const RESTARTS_AFTER_SIGNAL_STOP: bool = true;
 
+/// Whether a node has `MADV_FREE`.
+pub const HAS_MADV_FREE: bool = true;
+
 /// The part of an instruction that a breakpoint replaces.
 pub type BreakpointCode = [u8; 1];
 /// `int3`.
