@@ -4,7 +4,6 @@
 //! program then repeats the sequence, which matters only if it counts such failures.
 
 use std::io::{self, IoSlice};
-use std::ops::RangeInclusive;
 
 use nix::libc;
 use nix::sys::ptrace;
@@ -30,8 +29,6 @@ const ON_WRITE: u64 = 0xff << 5 | 0b10 << 3 | 0b101;
 const SITE: usize = 2;
 /// The index of the one that the debugger may use.
 const GUESS: usize = 3;
-/// The results that stay within the kernel, and ask for a restart.
-const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
 
 type Addresses = [Option<Address>; 4];
 
@@ -98,8 +95,7 @@ impl ThreadControl {
 
     /// Stores the registers with which a thread continues.
     pub fn store(&mut self, tid: Tid, registers: &Registers) -> nix::Result<()> {
-        let may_restart = registers.number() >= 0 && RESTART_RESULTS.contains(&registers.result());
-        self.restarted = may_restart.then(|| (registers.pc() - INSTRUCTION_BYTES, registers.args()[0]));
+        self.restarted = registers.awaits_restart().then(|| (registers.syscall_address(), registers.args()[0]));
         registers.store(tid)
     }
 

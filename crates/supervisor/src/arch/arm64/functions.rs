@@ -48,10 +48,10 @@ pub fn slot_of_plt_entry(code: &[u8], address: u64) -> Option<u64> {
     let mut words = (address..).step_by(INSTRUCTION_BYTES as usize).zip(decode_all(code)).filter(|it| it.1 != BTI_C);
     let ((address, first), (_, load)) = (words.next()?, words.next()?);
     let MemoryOffset::Immediate(offset) = load.memory()?.offset else { return None };
-    first
-        .loaded_page(address)
-        .filter(|_| [first.rd(), load.rn(), load.rd()] == [16, 16, 17])?
-        .checked_add_signed(offset)
+    if [first.rd(), load.rn(), load.rd()] != [16, 16, 17] {
+        return None;
+    }
+    first.loaded_page(address)?.checked_add_signed(offset)
 }
 
 /// Returns whether a function of Go is likely to follow this code.

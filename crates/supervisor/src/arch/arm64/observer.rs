@@ -104,14 +104,14 @@ impl StepObserver {
         if word.bits(31, 24) == 0x1e && word.is_set(21) && (word.bits(15, 10) == 0b1000 || word.bits(11, 10) == 1) {
             return FlagChange::ComparedFloats;
         }
-        if let Some([left, right]) = self.summands(word).filter(|_| sets_flags) {
+        if sets_flags && let Some([left, right]) = self.summands(word) {
             return match (subtracts, word.rd()) {
                 (true, _) => compared(left, right),
                 (false, ZERO) => compared(left, right.wrapping_neg()),
                 (false, _) => compared(left.wrapping_add(right), 0),
             };
         }
-        if let Some([left, right]) = self.masked(word).filter(|_| sets_flags) {
+        if sets_flags && let Some([left, right]) = self.masked(word) {
             return compared(left & right, 0);
         }
         match word.bits(29, 21) {
@@ -173,7 +173,8 @@ impl StepObserver {
             (count != word.width() - 1 && !is_carry).then_some([value, value >> count])
         };
         if let Some(bit) = tested_bit(word) {
-            return of_mask([self.registers.or_zero(word.rd()), 1 << bit]).filter(|_| bit % 32 != 31);
+            let is_sign = bit % 32 == 31;
+            return if is_sign { None } else { of_mask([self.registers.or_zero(word.rd()), 1 << bit]) };
         }
         let (left, right) = (self.source(word, word.rn()), self.source(word, word.rm()));
         let (first_bit, last_bit) = (word.bits(21, 16), word.bits(15, 10));

@@ -50,7 +50,8 @@ pub struct Registers {
 
 impl Registers {
     pub fn of(tid: Tid) -> nix::Result<Self> {
-        let (words, number): (UserRegisters, _) = (read(tid, libc::NT_PRSTATUS)?, read(tid, NT_ARM_SYSTEM_CALL)?);
+        let words: UserRegisters = read(tid, libc::NT_PRSTATUS)?;
+        let number = read(tid, NT_ARM_SYSTEM_CALL)?;
         Ok(Self { words, number, may_lack_x7: words[DIRECTION] <= 1, first_arg: words[0] })
     }
 
