@@ -270,15 +270,17 @@ const SIGNATURES: &[(&str, &[ValueKind], ValueKind)] = { use Pointee::*; &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::syscalls::{Class, class_of};
+    use crate::arch::has_syscall;
+    use crate::syscalls::{Class, class_of, syscall_names_of_any_architecture};
 
     #[test]
     fn every_syscall_that_is_not_refused_has_exactly_one_row() {
         let mut rows: Vec<_> = SIGNATURES.iter().flat_map(|(names, ..)| names.split(' ')).collect();
         let mut missing = Vec::new();
-        for (number, name) in syscall_names() {
+        for (number, name) in syscall_names_of_any_architecture() {
             match rows.iter().position(|row| *row == name) {
                 Some(index) => _ = rows.remove(index),
+                None if !has_syscall(number) => {}
                 None if matches!(class_of(number), Some(Class::Refuse(_) | Class::Deny(_))) => {}
                 None => missing.push(name),
             }

@@ -45,6 +45,8 @@ use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
+#[cfg(test)]
+pub use crate::syscalls::table::syscall_names_of_any_architecture;
 pub use crate::syscalls::table::{LAST_SYSCALL, name_of, syscall_names};
 
 /// Decides what becomes of the syscall at whose entry a thread has stopped.

@@ -163,10 +163,11 @@ pub fn name_of(number: i64) -> &'static str {
 
 /// Returns the number and the name of each syscall of this architecture that `libc` names.
 pub fn syscall_names() -> impl Iterator<Item = (i64, &'static str)> {
-    NAMES
-        .iter()
-        .filter(|(number, _)| has_syscall(*number))
-        .filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
+    syscall_names_of_any_architecture().filter(|(number, _)| has_syscall(*number))
+}
+
+pub fn syscall_names_of_any_architecture() -> impl Iterator<Item = (i64, &'static str)> {
+    NAMES.iter().filter_map(|(number, name)| Some((*number, name.strip_prefix("SYS_")?)))
 }
 
 // Each row has syscall numbers, and their class. Those that `libc` does not name have no `SYS_`.
