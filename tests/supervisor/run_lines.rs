@@ -33,6 +33,25 @@ fn an_option_is_neither_lost_nor_gained() {
 
 #[needs(ptrace)]
 #[test]
+fn a_binary_for_another_host_does_not_run_in_the_shell() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join("program");
+    // The header of macOS. A shell that does not look at it would go on to the second line.
+    std::fs::write(&program, b"\xcf\xfa\xed\xfe\x0c\0\0\x01\nexit 0\n").unwrap();
+    std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    for (time, script) in [
+        ("virtual", "run \"./program\" network=localhost\ncluster servers=1\nwait 1s\n".to_owned()),
+        ("wall", "run \"./program\"\ncluster servers=1\n".to_owned()),
+        ("virtual", format!("{}exec s1 \"./program\"\n", super::setup::IDLE_SERVERS)),
+    ] {
+        let said = golden(&Run::start_in(directory.path(), &["--time", time], script).end());
+        assert!(!said.starts_with("exit code: 0"), "{said}");
+        assert!(said.contains("`./program`: it is not a program for this host (linux on "), "{said}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
 fn a_script_without_an_interpreter_line_runs_in_the_shell() {
     let commands = r#"
 exec s1 "sh -c 'echo echo ran \\$1 >{data}/script; chmod +x {data}/script'"

@@ -21,7 +21,8 @@ fn run(options: &[&str], script: &str) -> String {
 
 /// Runs a script twice, and returns what it prints. It must pass without a warning, and with the same trace.
 fn repeated(script: &str) -> String {
-    let [first, second] = [(); 2].map(|()| run(&["--trace-hash"], script));
+    // An emulated CPU takes milliseconds for each hit of a breakpoint.
+    let [first, second] = [(); 2].map(|()| run(&["--trace-hash", "--step-limit", "300"], script));
     assert_eq!(first, second);
     let printed = first.strip_prefix("exit code: 0\nstdout:\n").and_then(|rest| rest.split_once("stderr:\ntrace hash"));
     printed.unwrap_or_else(|| panic!("{first}")).0.to_owned()
@@ -90,6 +91,15 @@ fn threads_signals_timers_and_other_processes_end_loops() {
     assert_eq!(whole_seconds(&printed).join("|"), expected);
 }
 
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn atomic_operations_in_a_loop_keep_their_results() {
+    let (_directory, program) = build_c();
+    let printed = repeated(&each(&program, "atomic_counter atomic_pair"));
+    assert_eq!(whole_seconds(&printed), ["lost 0, atomic_counter: 5", "pair 2 3, atomic_pair: 5"]);
+}
+
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
@@ -104,10 +114,10 @@ fn a_computation_whose_registers_recur_is_not_parked() {
 #[test]
 #[ignore = "slow"]
 fn loops_in_python_end_and_repeat() {
-    let kinds = "majority dictionary all_acks phase deadline several in_turn";
-    let printed = repeated(&each(&python_loops(), kinds));
-    let times: Vec<_> = whole_seconds(&printed).into_iter().filter(|line| line.contains(':')).collect();
-    assert_eq!(times, kinds.split(' ').map(|kind| format!("{kind}: 5")).collect::<Vec<_>>());
+    for kind in ["majority", "dictionary", "all_acks", "phase", "deadline", "several", "in_turn"] {
+        let printed = repeated(&each(&python_loops(), kind));
+        assert_eq!(whole_seconds(&printed).last().unwrap(), &format!("{kind}: 5"));
+    }
 }
 
 #[needs(python3, namespaces, ptrace)]

@@ -230,7 +230,8 @@ fn a_rust_thread_that_waits_for_a_lock_is_shown() {
 #[needs(go, ptrace)]
 #[test]
 fn go_has_goroutines_and_keeps_its_lines_when_stripped() {
-    let directory = directory_with(&["go", "build"], "stacks/locks.go");
+    // On arm64, `syscall.Pause` would be inlined.
+    let directory = directory_with(&["go", "build", "-gcflags=-l"], "stacks/locks.go");
     assert_in_order(&failure(&directory, &[], &script("", FAILS)), &["waits for a lock", "main.compact [again]"]);
     stdout_of(&Command::new("strip").arg("program").current_dir(&directory).output().unwrap());
     failure(&directory, &[], &script("", FAILS));

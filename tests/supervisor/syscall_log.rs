@@ -104,7 +104,7 @@ fn threads_stalls_and_forks_run_as_without_the_log() {
     checked_log(master_in, &directory, random, 0);
     let log = checked_log(master_in, &directory, THREADS, 0);
     assert_eq!(log.matches(", \"\", 0) = 0").count(), 600);
-    for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0", "pause() = ? (never returned)"] {
+    for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0", ") = ? (never returned) <0.01"] {
         assert!(log.contains(part), "{part}: {log}");
     }
 }

@@ -8,8 +8,6 @@ use std::{env, io};
 
 use splitbrain_host::platform::platform;
 
-use crate::program_variables::program_variable;
-
 /// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory, so
 /// that they start sooner. Guards do not get them, because programs of users would inherit them.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
@@ -49,21 +47,4 @@ pub fn program_command(words: &[String]) -> io::Result<Command> {
     let mut command = Command::new(words.first().ok_or_else(|| io::Error::other("no program to run"))?);
     command.args(&words[1..]);
     Ok(command)
-}
-
-/// Replaces this process by a program, whose environment `prepare` sets. Returns only on failure.
-pub fn exec_program(words: &[String], prepare: impl Fn(&mut Command) -> &mut Command) -> io::Error {
-    let error = match program_command(words) {
-        Ok(mut command) => prepare(&mut command).exec(),
-        Err(error) => return error,
-    };
-    if error.raw_os_error() != Some(nix::libc::ENOEXEC) {
-        return error;
-    }
-    // glibc gives a script without `#!` to the shell, and musl does not.
-    let search_path = if words[0].contains('/') { None } else { program_variable("PATH") }.unwrap_or_default();
-    match env::split_paths(&search_path).map(|directory| directory.join(&words[0])).find(|file| file.is_file()) {
-        Some(script) => prepare(Command::new("/bin/sh").arg(script).args(&words[1..])).exec(),
-        None => error,
-    }
 }

@@ -36,8 +36,7 @@ mod supervisor_config;
 mod syscall_log;
 
 pub use command::{
-    SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, exec_program, node_command, own_command,
-    program_command,
+    SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, node_command, own_command, program_command,
 };
 pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};

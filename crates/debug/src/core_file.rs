@@ -3,7 +3,7 @@
 //! Threads have their virtual ids. The memory of the process has those too, and by them gdb, Delve and pystack find the
 //! pthread, goroutine or interpreter state of each thread. The kernel's own core files have the host's ids.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
@@ -121,7 +121,7 @@ fn notes(debuggee: &Debuggee, code: &ExportedCode, regions: &[MemoryRegion]) -> 
         notes.extend(note(NT_PRSTATUS, &prstatus(&thread, signal)));
         notes.extend(note(NT_FPREGSET, &thread.float_registers));
     }
-    notes.extend(note(NT_AUXV, &fs::read(debuggee.locate("/proc/self/auxv")?)?));
+    notes.extend(note(NT_AUXV, &debuggee.auxv()?));
     notes.extend(note(NT_FILE, &file_table(code, regions)));
     Ok(notes)
 }

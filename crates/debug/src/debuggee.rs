@@ -1,6 +1,6 @@
 //! The process that is being debugged. It outlives restarts of its node, and reruns of the script.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -13,6 +13,7 @@ use splitbrain_core::base::Time;
 use splitbrain_host::features::HostFeature;
 use splitbrain_host::platform::platform;
 use splitbrain_sim::cluster::RunPosition;
+use splitbrain_sys::arch::without_hidden_features;
 
 use crate::position::ExecutionPosition;
 use crate::run::{BackgroundRun, DebugSetup, RunNews, SupervisorLink};
@@ -179,6 +180,11 @@ impl Debuggee {
     pub fn locate(&self, path: impl AsRef<Path>) -> io::Result<PathBuf> {
         let request = DebugRequest::Locate(path.as_ref().into());
         if let DebugReport::Path(path) = self.ask(&request)? { Ok(path.to_path_buf()) } else { Err(killed()) }
+    }
+
+    /// Returns the auxiliary vector that the program has seen.
+    pub fn auxv(&self) -> io::Result<Vec<u8>> {
+        Ok(without_hidden_features(&fs::read(self.locate("/proc/self/auxv")?)?))
     }
 
     pub fn frames_of_writer(&self) -> io::Result<Vec<NamedFrame>> {

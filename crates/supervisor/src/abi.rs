@@ -15,6 +15,7 @@ pub const FILE_BLOCK_BYTES: u64 = 4_096;
 /// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
 pub const UIO_MAXIOV: u64 = 1_024;
 pub const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
+pub const PR_SET_TAGGED_ADDR_CTRL: i32 = 55;
 /// The size of `sockaddr_storage`.
 pub const MAX_SOCKADDR_BYTES: u64 = 128;
 /// The bits of a socket's type that are not flags.

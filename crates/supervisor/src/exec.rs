@@ -9,8 +9,8 @@ use nix::libc;
 use nix::sys::ptrace;
 use rustix::io::Errno;
 
-use crate::abi::{Address, AuxvEntry, NULL};
-use crate::arch::{SETUP_SYSCALLS, SYSCALL, entry_code, stack_top, without_random_features};
+use crate::abi::{Address, AuxvEntry, NULL, Plain as _};
+use crate::arch::{HIDDEN_FEATURES, SETUP_SYSCALLS, SYSCALL, entry_code, stack_top, without_hidden_features};
 use crate::ids::{Pid, Tid};
 use crate::injection::Injection;
 use crate::maps::mapping_at;
@@ -108,11 +108,10 @@ impl Supervisor {
                     }
                 }
                 libc::AT_EXECFN => self.restore_executed_path(tid.as_pid(), memory, entry.a_val),
-                _ => {
-                    if let Some(masked) = without_random_features(entry) {
-                        memory.poke(address, &masked);
-                    }
+                libc::AT_HWCAP | libc::AT_HWCAP2 if !HIDDEN_FEATURES.is_empty() => {
+                    memory.poke_bytes(address, &without_hidden_features(&entry.to_bytes()));
                 }
+                _ => {}
             }
             if entry.a_type == libc::AT_SYSINFO_EHDR
                 && let Some(code) = entry_code(registers.pc())

@@ -69,6 +69,21 @@ impl Supervisor {
         })
     }
 
+    /// Makes the kernel execute `rewritten` in place of the syscall at whose entry a thread is stopped.
+    pub fn replace_syscall(&self, tid: Tid, original: &Registers, rewritten: &Registers) -> nix::Result<()> {
+        // Seccomp filters, ours and Docker's, would take the program's first argument for the family of the socket.
+        if !KEEPS_FIRST_ARG
+            && rewritten.number() == libc::SYS_socket
+            && original.number() != libc::SYS_socket
+            && let Ok(mut injection) = self.inject(tid)
+        {
+            // The thread enters the syscall again when this is dropped.
+            injection.saved_registers = *rewritten;
+            injection.is_at_entry = false;
+        }
+        rewritten.store(tid)
+    }
+
     /// Takes over a new process at its first stop, before it is registered.
     pub fn inject_into_child(&self, pid: Pid) -> Result<Injection<'_>, Errno> {
         let tid = Tid::leader_of(pid);

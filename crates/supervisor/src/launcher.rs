@@ -14,7 +14,7 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    SERVER_CAPABILITIES, TURN_SECONDS, exec_program, keep_capabilities, node_command, not_started, program_variable,
+    Executable, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, program_variable,
     restrict_socket_families_of_tracee, unescape_variables,
 };
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
@@ -84,16 +84,16 @@ impl TracedCommand<'_> {
 /// # Errors
 /// The kernel refuses, or the program cannot be started.
 pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
+    let executable = Executable::find(argv);
     become_tracee(profile)?;
-    let error = exec_program(argv, |command| {
+    Err(executable.exec(|command| {
         unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));
         // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
         command.env_remove("PYTHONHASHSEED");
         let defaults =
             [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES).chain(profile.has_stalls.then_some(GO_THREADS));
         command.envs(defaults.filter(|(variable, _)| program_variable(variable).is_none()))
-    });
-    Err(not_started(&argv[0], &error))
+    }))
 }
 
 fn become_tracee(profile: Profile) -> io::Result<()> {

@@ -185,7 +185,7 @@ impl Supervisor {
                 Resume::ToUncountedExit(syscall, after)
             }
             SyscallAction::Execute(rewritten, on_exit) => {
-                rewritten.store(tid)?;
+                self.replace_syscall(tid, &syscall, &rewritten)?;
                 return Ok(Some(Resume::ToSyscallExit(syscall, on_exit)));
             }
             action => return Ok(self.defer(tid, syscall, Stop::SyscallEntry, action)),

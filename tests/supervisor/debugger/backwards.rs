@@ -24,6 +24,15 @@ fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
+fn a_watchpoint_stops_next_to_the_write_in_both_directions() {
+    let commands = "watch slot; reverse-continue; delete; print slot == 0; stepi; print slot == 0; \
+                    reverse-stepi 2; watch slot; continue; delete; print slot == 0; reverse-stepi; print slot == 0";
+    let output = Subject::of_c("\"./p crash\"", "wait 2s").gdb("", commands);
+    assert_in_order(&output, &["$1 = 0", "$2 = 1", "$3 = 1", "$4 = 0"]);
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
 fn conditions_and_steps_work_backwards() {
     let commands = "break tick if count == 16; reverse-continue; print count; delete; reverse-finish";
     assert_in_order(&Subject::of_c("\"./p tick\"", "wait 1s").gdb("", commands), &["$1 = 16", "tick();"]);
@@ -74,11 +83,15 @@ fn random_walks_agree_with_a_model() {
     for seed in 0..4 {
         let mut commands = "break tick; ignore 1 9; continue".to_owned();
         let (mut count, mut is_before, mut expected) = (9, true, Vec::new());
+        let mut is_past_breakpoint = false;
         for index in 1..=25 {
             let draw = Draw::of(seed).numbered(index);
             let is_forward = count < 2 || count < 16 && draw.named("direction").below(2) == 0;
             let is_watch = draw.named("kind").below(2) == 0;
-            count += if is_forward { i32::from(is_watch || is_before) } else { -1 };
+            count +=
+                if is_forward { i32::from(is_watch || is_before) } else { -i32::from(is_watch || !is_past_breakpoint) };
+            // On x86-64 the increment is the first instruction of its line.
+            is_past_breakpoint = !is_forward && is_watch && cfg!(target_arch = "aarch64");
             is_before = !(is_forward && is_watch);
             let point = if is_watch { "watch count" } else { "break tick" };
             commands +=

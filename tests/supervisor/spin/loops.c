@@ -17,6 +17,7 @@
 static const char *kind;
 static atomic_int done, turn, signals;
 static volatile long in_memory;
+static _Alignas(16) volatile long pair[2];
 static pthread_spinlock_t spinlock;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
@@ -44,7 +45,7 @@ __attribute__((noinline)) static void search_until_done(void) {
 static void *finish(void *unused) {
   KIND("ping_pong") play(1);
   for (int second = 0; second < 5; second++) sleep(1);
-  pthread_mutex_lock(&mutex), done = 1, pthread_mutex_unlock(&mutex);
+  pthread_mutex_lock(&mutex), done = pair[0] = 1, pthread_mutex_unlock(&mutex);
   pthread_spin_unlock(&spinlock);
   return unused;
 }
@@ -89,6 +90,14 @@ int main(int count, char **arguments) {
   KIND("shared") wait_for_child();
   KIND("job_control") control_child();
   KIND("counter") count_until_done(), in_memory = 0;
+  KIND("atomic_counter") {
+    for (; !done; phase++) ADD_ATOMICALLY(in_memory);
+    printf("lost %u, ", phase - (unsigned)in_memory);
+  }
+  KIND("atomic_pair") {
+    while (SWAP_PAIR(pair) != 1) {}
+    printf("pair %ld %ld, ", pair[0], pair[1]);
+  }
   KIND("search") search_until_done();
   // The general-purpose registers recur in these, although they compute.
   KIND("compute_in_memory") {

@@ -121,7 +121,7 @@ static void ask(void) {
     connect(fd, (void *)&address, sizeof address);
     sendmsg(fd, &(struct msghdr){.msg_iov = &(struct iovec){"hello\n", 6}, .msg_iovlen = 1}, MSG_NOSIGNAL);
     epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &(struct epoll_event){EPOLLIN, {.u64 = 7}});
-    epoll_wait(epoll, (void *)buffer, 4, -1);
+    epoll_pwait(epoll, (void *)buffer, 4, -1, NULL);
 }
 
 // The second write is larger than the pipe, so the watchdog has to step in.

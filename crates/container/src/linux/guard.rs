@@ -10,12 +10,12 @@ use nix::sys::prctl::{set_name, set_thp_disable};
 use nix::unistd::{Pid, dup2_stdin, setpgid};
 use splitbrain_sys::{ForkResult, fork, reset_signal_action};
 
-use crate::command::{SUPERVISOR_COMMAND, exec_program};
+use crate::command::SUPERVISOR_COMMAND;
 use crate::guard::{
-    GuardConfig, Guarded, HANDLED_SIGNALS, SAVE_STACKS, close_stdin_and_stdout, end_like, not_started, open_null,
-    run_guarded,
+    GuardConfig, Guarded, HANDLED_SIGNALS, SAVE_STACKS, close_stdin_and_stdout, end_like, open_null, run_guarded,
 };
 use crate::linux::capabilities::{SERVER_CAPABILITIES, drop_namespace_capabilities, keep_capabilities};
+use crate::linux::executable::Executable;
 use crate::linux::ipc_keys::remove_listed_objects;
 use crate::linux::namespaces::{enter_private_folders, start_with_device};
 use crate::node_namespaces::NodeNamespaces;
@@ -94,8 +94,7 @@ fn become_program(
         // An `ExitCode` does not reveal its number.
         exit((0..=u8::MAX).find(|number| ExitCode::from(*number) == code).map_or(1, i32::from));
     }
-    let error = exec_program(words, |command| command);
-    Err(not_started(&words[0], &error))
+    Err(Executable::find(words).exec(|command| command))
 }
 
 /// Makes a child of the guard what it would be after executing `/proc/self/exe`.

@@ -1,6 +1,6 @@
 //! Isolation, which exists only on Linux.
 //!
-//! - `guard.rs` starts a program with it.
+//! - `guard.rs` starts a program with it, and `executable.rs` executes the program's file.
 //! - `namespaces.rs` gives a program a network namespace, `mounts.rs` gives it a private `/tmp`, and `relay.rs` forwards
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
@@ -8,6 +8,7 @@
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
 mod capabilities;
+mod executable;
 mod guard;
 mod host_errors;
 mod ipc_keys;
@@ -19,6 +20,7 @@ mod sandbox;
 mod socket_filter;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+pub use executable::Executable;
 pub use guard::isolating_guard;
 pub use host_errors::{is_refusal, refusal};
 pub use ipc_keys::HostIpcKey;

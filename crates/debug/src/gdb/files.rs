@@ -1,7 +1,7 @@
 //! Lets gdb read the files of the debugged process, so that an editor needs to know nothing but the socket.
 
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
@@ -20,7 +20,7 @@ use crate::gdb::target::{GdbTarget, extensions, fill};
 
 impl Auxv for GdbTarget<'_> {
     fn get_auxv(&self, offset: u64, length: usize, buffer: &mut [u8]) -> TargetResult<usize, Self> {
-        Ok(fill(buffer, &fs::read(self.debuggee.locate("/proc/self/auxv")?)?, offset, length))
+        Ok(fill(buffer, &self.debuggee.auxv()?, offset, length))
     }
 }
 

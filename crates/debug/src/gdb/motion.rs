@@ -14,19 +14,21 @@ use gdbstub::target::ext::base::reverse_exec::{
 use gdbstub::target::ext::breakpoints::WatchKind;
 use nix::libc;
 use splitbrain_container::debug_link::{DebugStopCause, ProcessFault, StopPlan};
+use splitbrain_sys::arch::{GDB_STEPS_AFTER_WATCHPOINT, LOADER_HOOKS};
 
 use crate::gdb::target::{GdbTarget, Motion, extensions, gdb_tid};
 use crate::mapped_files::regions;
 use crate::reverse::Rewinder;
 use crate::survey::describe_fault;
 
-/// The code at which the dynamic loader announces libraries: `nop`, `ret`, or `endbr64` and `ret`.
-const LOADER_HOOKS: [&[u8]; 3] = [&[0x90], &[0xc3], &[0xf3, 0x0f, 0x1e, 0xfa, 0xc3]];
-
 type Reason = MultiThreadStopReason<u64>;
 
 impl GdbTarget<'_> {
     pub fn move_process(&mut self, is_interrupted: &dyn Fn() -> bool) -> io::Result<Reason> {
+        let is_step = matches!(self.motion, Motion::ReverseStep(_)) || self.plan.step.is_some();
+        if std::mem::take(&mut self.is_step_done) && is_step {
+            return Ok(Reason::SignalWithThread { tid: gdb_tid(self.debuggee.stop.thread), signal: Signal::SIGTRAP });
+        }
         if std::mem::take(&mut self.is_interrupt_due) {
             return Ok(self.reason_for(&DebugStopCause::Reached));
         }
@@ -37,6 +39,7 @@ impl GdbTarget<'_> {
             Motion::ReverseContinue => self.move_backwards(None, is_interrupted)?,
             Motion::ReverseStep(tid) => self.move_backwards(Some(tid), is_interrupted)?,
         };
+        self.is_step_done = GDB_STEPS_AFTER_WATCHPOINT && matches!(reason, Reason::Watch { .. });
         if !matches!(reason, Reason::Terminated(_) | Reason::Exited(_)) {
             self.threads = self.debuggee.threads()?;
         }

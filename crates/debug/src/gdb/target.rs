@@ -45,6 +45,8 @@ pub struct GdbTarget<'a> {
     pub motion: Motion,
     /// Whether Ctrl-C ends the next motion before it begins.
     pub is_interrupt_due: bool,
+    /// Whether gdb is about to step over a watched write, which the process has already passed.
+    pub is_step_done: bool,
     /// The thread that gdb has last named in a request to resume.
     pub resumed_thread: Option<i32>,
     /// The files that gdb has opened, by fd.
@@ -61,6 +63,7 @@ impl<'a> GdbTarget<'a> {
             plan: StopPlan::default(),
             motion: Motion::Forward,
             is_interrupt_due: false,
+            is_step_done: false,
             resumed_thread: None,
             files: BTreeMap::new(),
             known: StopPlan::default(),

@@ -18,7 +18,8 @@
 //!
 //! The kernel's ptrace interface differs in three ways on arm64, apart from the registers:
 //!
-//! 1. The result of a syscall overwrites its first argument. See [`KEEPS_FIRST_ARG`].
+//! 1. The result of a syscall overwrites its first argument, and older kernels show seccomp the original one.
+//!    See [`KEEPS_FIRST_ARG`].
 //! 2. An interrupted syscall is rewound before the signal stop, and not after it. See [`RESTARTS_AFTER_SIGNAL_STOP`].
 //! 3. A thread cannot step through an atomic sequence, or continue from a hardware breakpoint. [`ThreadControl`] hides
 //!    that.

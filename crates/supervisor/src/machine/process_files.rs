@@ -7,6 +7,7 @@ use nix::libc;
 use splitbrain_container::SERVER_CAPABILITIES;
 
 use crate::abi::page_bytes;
+use crate::arch::{HIDDEN_FEATURES, without_hidden_features};
 use crate::descriptors::open_fds;
 use crate::exec::moved_stack_start;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -122,6 +123,9 @@ impl Supervisor {
             ["fd", fd] => return Some(VirtualEntry::Host(format!("{real}/fd/{fd}"))),
             ["fdinfo", fd] => {
                 Content::Text(self.fdinfo(&fs::read_to_string(format!("{real}/fdinfo/{fd}")).ok()?).into())
+            }
+            ["auxv"] if !HIDDEN_FEATURES.is_empty() => {
+                Content::Text(without_hidden_features(&fs::read(format!("{real}/auxv")).ok()?))
             }
             // `coredump_filter` exists only for a process.
             [name] if OF_KERNEL.contains(name) => {

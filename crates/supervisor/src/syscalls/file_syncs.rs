@@ -10,6 +10,7 @@ use rustix::fs::OFlags;
 use rustix::io::Errno;
 use splitbrain_disk::HostInode;
 
+use crate::abi::page_bytes;
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{FileKind, fd_link};
@@ -79,6 +80,8 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
             return Ok(PassThrough);
         }
         let mut end = SyncEnd::default();
+        // The host's pages may be larger than those of the disk.
+        let until = address.saturating_add(length).checked_next_multiple_of(page_bytes()).unwrap_or(u64::MAX);
         for mapping in shared_mappings_in(tid.as_pid(), address..address.saturating_add(length.max(1))) {
             // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
             if mapping.access.contains('w')
@@ -87,7 +90,7 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
                 supervisor.note_modified(HostInode::of(&file));
             }
             if flags & libc::MS_SYNC as u64 != 0 {
-                end = end.and(supervisor.sync_mapping(&mapping, address.saturating_add(length)));
+                end = end.and(supervisor.sync_mapping(&mapping, until));
             }
         }
         end.action(result)

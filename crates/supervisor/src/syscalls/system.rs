@@ -175,7 +175,7 @@ pub fn prctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         // The supervisor traps reads of the counter, and must go on doing so.
         libc::PR_GET_TSC => supervisor.memory(tid).write(arg, &libc::PR_TSC_ENABLE).map(|()| Return(0)),
         libc::PR_SET_TSC if arg == libc::PR_TSC_ENABLE as u64 => Ok(Return(0)),
-        // `PR_SET_PTRACER` fails like this without Yama.
+        // `PR_SET_PTRACER` fails like this without Yama, and `PR_SET_TAGGED_ADDR_CTRL` where tags are turned off.
         _ => Err(Errno::INVAL),
     }
 }

@@ -3,7 +3,7 @@
 use nix::libc::*;
 use rustix::io::Errno;
 
-use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
+use crate::abi::{PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TAGGED_ADDR_CTRL};
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::arch::syscalls::*;
 use crate::arch::{HAS_MADV_FREE, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load};
@@ -141,6 +141,7 @@ const MADVISE_TRAP: Trap = Trap::If(MADVISE_RULES.split_at(MADVISE_RULES.len() -
 #[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
     &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)],
+      &[is(0, PR_SET_TAGGED_ADDR_CTRL)],
       // For `syscall_buffer/`.
       &[is(0, PR_SET_SECCOMP)], &[is(0, PR_SET_SYSCALL_USER_DISPATCH)],
       &[is(0, PR_SET_DUMPABLE), is(1, 0)]];

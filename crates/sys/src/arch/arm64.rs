@@ -4,6 +4,18 @@
 pub const ELF_MACHINE: u16 = 183;
 /// Tells gdb the layout of the registers.
 pub const GDB_TARGET: &str = "<target><architecture>aarch64</architecture><osabi>GNU/Linux</osabi></target>";
+/// Whether gdb expects a watchpoint to stop before the write, and so steps once more.
+pub const GDB_STEPS_AFTER_WATCHPOINT: bool = true;
+/// The code at which the dynamic loader announces libraries: `nop`, `ret`, or `bti c` and `ret`.
+pub const LOADER_HOOKS: [&[u8]; 3] =
+    [&0xd503_201f_u32.to_le_bytes(), &0xd65f_03c0_u32.to_le_bytes(), &0xd65f_03c0_d503_245f_u64.to_le_bytes()];
+/// For types in the auxiliary vector, the bits that announce instructions whose results differ between runs or hosts.
+pub const HIDDEN_FEATURES: &[(u64, u64)] = &[
+    // `AT_HWCAP`: pointer authentication, and the registers with the CPU's model and features.
+    (16, 0b11 << 30 | 1 << 11),
+    // `AT_HWCAP2`: random numbers, and memory tags, which are random too.
+    (26, 1 << 16 | 1 << 18 | 1 << 22),
+];
 /// The end of the addresses that the kernel chooses for a program. Some kernels have fewer.
 pub const USER_SPACE_END: u64 = 1 << 48;
 /// The end of those that a program can ask for, if the CPU has larger addresses.
@@ -12,7 +24,8 @@ pub const MAX_USER_SPACE_END: u64 = 1 << 52;
 /// What the traps that only some hosts have give a user.
 pub const TRAPS_PURPOSE: &str = "virtual time in the CPU's counter";
 /// What happens without them.
-pub const TRAPS_CONSEQUENCE: &str = "a program that reads `CNTVCT_EL0` sees real time, and may not repeat";
+pub const TRAPS_CONSEQUENCE: &str =
+    "a program that reads the register `CNTVCT_EL0` itself may not repeat; ordinary clocks are not affected";
 /// How to get them.
 pub const TRAPS_REMEDY: &str = "use Linux 6.12 or later";
 

@@ -37,9 +37,9 @@ use splitbrain_host::platform::{Linux, Platform as _};
 use splitbrain_sys::arch;
 use splitbrain_sys::{ForkResult, fork};
 
-use crate::command::exec_program;
-use crate::guard::{close_stdin_and_stdout, end_like, not_started, open_null};
+use crate::guard::{close_stdin_and_stdout, end_like, open_null};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::linux::executable::Executable;
 use crate::linux::host_errors::{is_refusal, while_trying};
 use crate::linux::namespaces::{enter_new_namespaces, map_ids, start_loopback};
 use crate::linux::socket_filter::restrict_socket_families;
@@ -163,13 +163,12 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
 
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
     confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
-    let error = exec_program(words, |command| {
+    Err(Executable::find(words).exec(|command| {
         for (name, value) in &sandbox.variables {
             command.env(name, value).env_remove(escape_variable(name));
         }
         command
-    });
-    Err(not_started(&words[0], &error))
+    }))
 }
 
 /// Gives up all that the program must not have.

@@ -157,12 +157,29 @@ impl Instruction {
                 plain(MemoryOffset::Immediate(self.signed_bits(21, 15) << scale))
             }
             (0b111, 0b000 | 0b001 | 0b100 | 0b101) => self.single_register_memory(),
-            // Of SVE's loads and stores only the base is decoded.
-            _ if self.is_set(31) && self.bits(28, 25) == 0b0010 => {
-                MemoryOperand { is_store: self.bits(30, 29) == 0b11, ..at_base }
-            }
+            _ if self.is_set(31) && self.bits(28, 25) == 0b0010 => self.sve_memory(),
             _ => return None,
         })
+    }
+
+    /// Offsets in whole vectors, and vectors of offsets, are left out.
+    fn sve_memory(self) -> MemoryOperand {
+        let (size, element) = (self.bits(24, 23), self.bits(22, 21));
+        let is_store = self.bits(30, 29) == 0b11;
+        let offset = match (self.bits(30, 29), self.bits(15, 13)) {
+            // A load that extends the sign.
+            (0b01, 0b010 | 0b011) if size > element => MemoryOffset::Register { shift: 3 - size },
+            // This is `str` of a whole vector.
+            (0b11, 0b010) if size > element => MemoryOffset::Immediate(0),
+            (0b01, 0b110) | (0b01 | 0b11, 0b010 | 0b011) => MemoryOffset::Register { shift: size },
+            _ => MemoryOffset::Immediate(0),
+        };
+        MemoryOperand { offset, is_store, is_atomic: false }
+    }
+
+    /// Returns whether it is `whilelo`, or another instruction with which SVE compares the index of a loop with its bound.
+    pub fn compares_index(self) -> bool {
+        self.0 & 0xff20_e000 == 0x2520_0000
     }
 
     fn single_register_memory(self) -> MemoryOperand {
@@ -258,6 +275,11 @@ mod tests {
             (0xb8e0_0022, Immediate(0), atomic),                     // ldaddal w0, w2, [x1]
             (0x4c00_7020, Immediate(0), store),                      // st1 {v0.16b}, [x1]
             (0xa400_a020, Immediate(0), load),                       // ld1b {z0.b}, p0/z, [x1]
+            (0xa542_4020, Register { shift: 2 }, load),              // ld1w {z0.s}, p0/z, [x1, x2, lsl #2]
+            (0xa502_4020, Register { shift: 1 }, load),              // ld1sh {z0.d}, p0/z, [x1, x2, lsl #1]
+            (0xa522_c020, Register { shift: 2 }, load),              // ld2w {z0.s, z1.s}, p0/z, [x1, x2, lsl #2]
+            (0xe5e2_4020, Register { shift: 3 }, store),             // st1d {z0.d}, p0, [x1, x2, lsl #3]
+            (0xe580_4820, Immediate(0), store),                      // str z0, [x1, #2, mul vl]
         ];
         for (word, offset, [is_store, is_atomic]) in cases {
             assert_eq!(Instruction(word).memory(), Some(MemoryOperand { offset, is_store, is_atomic }), "{word:#x}");

@@ -77,7 +77,7 @@ impl StepObserver {
         let of_flags = self.compared.zip(condition(word).and_then(compared_as));
         let effects = StepEffects {
             accessed: [self.accessed_address(word), None],
-            comparison: if is_bytecode { None } else { self.test_of_branch(word).or(of_flags) },
+            comparison: if is_bytecode { None } else { self.direct_comparison(word).or(of_flags) },
             reduction: self.reduction(word),
             reads_bytecode: is_bytecode && word.loads_halfword(),
         };
@@ -122,7 +122,7 @@ impl StepObserver {
             }
             // These with a false condition, and sums with a carry.
             0b1_1101_0010 | 0b1_1101_0000 => FlagChange::Ignored,
-            _ if word.is_exclusive() => FlagChange::Ignored,
+            _ if word.is_exclusive() || word.compares_index() => FlagChange::Ignored,
             _ => FlagChange::Kept,
         }
     }
@@ -154,8 +154,14 @@ impl StepObserver {
         Some([self.source(word, word.rn()), mask])
     }
 
-    /// Returns what `cbz`, `tbz` and their opposites compare.
-    fn test_of_branch(&self, word: Instruction) -> Option<(Operands, ComparedAs)> {
+    /// Returns what `cbz`, `tbz`, `whilelo` and their relatives compare.
+    fn direct_comparison(&self, word: Instruction) -> Option<(Operands, ComparedAs)> {
+        if word.compares_index() {
+            let bits = if word.is_set(12) { 64 } else { 32 };
+            let [left, right] = [word.rn(), word.rm()].map(|it| self.registers.or_zero(it) & u64::MAX >> (64 - bits));
+            let kind = if word.is_set(11) { ComparedAs::Unsigned } else { ComparedAs::Signed };
+            return Some((Operands { left, right, bits }, kind));
+        }
         let operands = |left, bits| Operands { left, right: 0, bits };
         let value = self.registers.or_zero(word.rd());
         match tested_bit(word) {
@@ -294,6 +300,19 @@ mod tests {
         ];
         for (word, expected) in cases {
             assert_eq!(observer(false).decode(Instruction(word)).flags, expected, "{word:#x}");
+        }
+    }
+
+    #[test]
+    fn a_loop_with_scalable_vectors_has_its_bound() {
+        let cases = [
+            (0x25a2_0c20, 32, ComparedAs::Unsigned), // whilelo p0.s, w1, w2
+            (0x2522_1420, 64, ComparedAs::Signed),   // whilelt p0.b, x1, x2
+        ];
+        for (word, bits, kind) in cases {
+            let step = observer(false).decode(Instruction(word));
+            assert_eq!(step.effects.comparison, Some((Operands { left: 0x1234, right: 16, bits }, kind)));
+            assert_eq!(step.flags, FlagChange::Ignored);
         }
     }
 

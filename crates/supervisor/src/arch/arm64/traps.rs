@@ -9,7 +9,7 @@ use std::io;
 use nix::libc;
 use rustix::process::time_stamp_counter_readability;
 
-use crate::abi::{Address, AuxvEntry};
+use crate::abi::Address;
 use crate::arch::arm64::encoding::{INSTRUCTION_BYTES, Instruction};
 use crate::arch::arm64::registers::Registers;
 use crate::memory::AddressSpace;
@@ -75,18 +75,4 @@ pub fn entry_code(_: Address) -> Option<Vec<u8>> {
 
 pub fn is_of_entry_code(_: &Registers) -> bool {
     false
-}
-
-/// Returns another entry for the auxiliary vector, if this one announces instructions whose results differ between runs.
-pub fn without_random_features(entry: AuxvEntry) -> Option<AuxvEntry> {
-    const HWCAP_PACA_AND_PACG: u64 = 0b11 << 30;
-    /// With this, programs would ask the CPU for its model and features.
-    const HWCAP_CPUID: u64 = 1 << 11;
-    const HWCAP2_RNG: u64 = 1 << 16;
-    let hidden = match entry.a_type {
-        libc::AT_HWCAP => HWCAP_PACA_AND_PACG | HWCAP_CPUID,
-        libc::AT_HWCAP2 => HWCAP2_RNG,
-        _ => return None,
-    };
-    Some(AuxvEntry { a_val: entry.a_val & !hidden, ..entry })
 }

@@ -8,7 +8,7 @@ use std::{fs, io};
 use rustix::process::{TimeStampCounterReadability, set_time_stamp_counter_readability};
 use splitbrain_sys::arch::{SYS_arch_prctl, cpuid};
 
-use crate::abi::{Address, AuxvEntry};
+use crate::abi::Address;
 use crate::arch::x86_64::registers::Registers;
 use crate::memory::AddressSpace;
 
@@ -93,11 +93,6 @@ pub fn entry_code(entry: Address) -> Option<Vec<u8>> {
 pub fn is_of_entry_code(syscall: &Registers) -> bool {
     const ARCH_SET_CPUID: u64 = 0x1012;
     (syscall.number(), syscall.args()[0]) == (SYS_arch_prctl, ARCH_SET_CPUID)
-}
-
-/// Returns another entry for the auxiliary vector, if this one announces instructions whose results differ between runs.
-pub fn without_random_features(_: AuxvEntry) -> Option<AuxvEntry> {
-    None
 }
 
 /// Hides the number of the CPU, and the instructions whose results differ between runs.

@@ -12,6 +12,12 @@ pub use self::tsc::TraceeMode;
 pub const ELF_MACHINE: u16 = 62;
 /// Tells gdb the layout of the registers.
 pub const GDB_TARGET: &str = "<target><architecture>i386:x86-64</architecture><osabi>GNU/Linux</osabi></target>";
+/// Whether gdb expects a watchpoint to stop before the write, and so steps once more.
+pub const GDB_STEPS_AFTER_WATCHPOINT: bool = false;
+/// The code at which the dynamic loader announces libraries: `nop`, `ret`, or `endbr64` and `ret`.
+pub const LOADER_HOOKS: [&[u8]; 3] = [&[0x90], &[0xc3], &[0xf3, 0x0f, 0x1e, 0xfa, 0xc3]];
+/// The bits to clear in the auxiliary vector, by type. Here programs ask `cpuid` instead.
+pub const HIDDEN_FEATURES: &[(u64, u64)] = &[];
 /// The end of the addresses that the kernel chooses for a program.
 pub const USER_SPACE_END: u64 = (1 << 47) - 4_096;
 /// The end of those that a program can ask for, with five levels of page tables.
