@@ -15,6 +15,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
 long = ctypes.c_long
 AIO_READ, AIO_WRITE, AIO_SYNC = 0, 1, 2
+IO_SETUP, IO_SUBMIT, IO_GETEVENTS = {"x86_64": (206, 209, 208), "aarch64": (0, 2, 4)}[os.uname().machine]
 
 
 def check(result):
@@ -27,9 +28,9 @@ def aio(fd, opcode, flags=0, eventfd=0):
     count = 0 if opcode == AIO_SYNC else 3
     block = struct.pack("QIIHhiQQqQII", 0, 0, flags, opcode, 0, fd, ctypes.addressof(data), count, 0, 0, eventfd > 0, eventfd)
     request = ctypes.create_string_buffer(block)
-    check(libc.syscall(206, 1, ctypes.byref(context)))
-    check(libc.syscall(209, context, long(1), ctypes.byref(long(ctypes.addressof(request)))))
-    check(libc.syscall(208, context, long(1), long(1), event, None))
+    check(libc.syscall(IO_SETUP, 1, ctypes.byref(context)))
+    check(libc.syscall(IO_SUBMIT, context, long(1), ctypes.byref(long(ctypes.addressof(request)))))
+    check(libc.syscall(IO_GETEVENTS, context, long(1), long(1), event, None))
     if event[2] < 0:
         raise OSError(-event[2], "")
 

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use tempfile::tempdir;
+use tempfile::{TempDir, tempdir};
 use test_needs::needs;
 
 use super::setup::{master_after, stdout_of};
-use crate::support::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill, launcher_in};
 use crate::support::hosts::{RESTRICT, master_on};
 use crate::support::waiting::wait_until;
 
@@ -137,16 +137,33 @@ fn doctor_names_what_a_host_lacks() {
     }
 }
 
-#[needs(cc, ptrace)]
-#[test]
-fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
+/// Returns a directory with `scripts` and the submission `ada`.
+fn course() -> TempDir {
     let directory = tempdir().unwrap();
     let script = "run \"sh echo.sh\"\nnodes 1\nworkload echo rate=10 time=1s\nrequire availability == 1\n";
     for (path, text) in [("scripts/echo.txt", script), ("ada/echo.sh", include_str!("../maelstrom/echo.sh"))] {
         fs::create_dir(directory.path().join(path).parent().unwrap()).unwrap();
         fs::write(directory.path().join(path), text).unwrap();
     }
-    let said = golden(&subcommand_on("no-ptrace", directory.path(), "grade --box off --scripts scripts --out out ada"));
+    directory
+}
+
+#[needs(cc, root, setpriv, namespaces, ptrace)]
+#[test]
+fn an_ordinary_user_can_grade_on_an_older_kernel() {
+    let directory = course();
+    // That user may have no access to the checkout.
+    let commands = "cp \"$0\" master && chown -R 65534 . && TMPDIR=$PWD exec setpriv --reuid 65534 --regid 65534 \
+                    --clear-groups ./master grade --scripts scripts --out out ada";
+    let mut shell = launcher_in(&*RESTRICT, directory.path());
+    let said = golden(&shell.args(["linux-6.3", "sh", "-c", commands, env!("CARGO_BIN_EXE_master")]).output().unwrap());
+    assert!(said.starts_with("exit code: 0\nstdout:\nada  1 "), "{said}");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
+    let said = golden(&subcommand_on("no-ptrace", course().path(), "grade --box off --scripts scripts --out out ada"));
     assert!(said.starts_with("exit code: 4") && said.contains("the kernel refused ptrace"), "{said}");
 }
 

@@ -40,9 +40,15 @@ fn checked_log(master: impl Fn(&Path) -> Command, directory: &TempDir, script: &
     };
     let [(hash, log), (_, again)] = [(); 2].map(|()| run(&["show", "--syscalls"]));
     assert_eq!(hash, run(&[]).0);
-    assert_eq!(log.lines().zip(again.lines()).find(|(one, other)| one != other), None);
-    assert_eq!(log.len(), again.len());
+    let [lines, lines_again] = [&log, &again].map(|log| Vec::from_iter(log.lines().filter(|line| repeats(line))));
+    assert_eq!(lines.iter().zip(&lines_again).find(|(one, other)| one != other), None);
+    assert_eq!(lines.len(), lines_again.len());
     log
+}
+
+/// On arm64 the dynamic loader aligns each library, and unmaps what is left over at a random address.
+fn repeats(line: &str) -> bool {
+    cfg!(target_arch = "x86_64") || !line.contains("munmap(0x?")
 }
 
 /// Removes what depends on the C library: addresses, and the syscalls before `main`.

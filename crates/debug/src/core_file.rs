@@ -82,7 +82,7 @@ fn copy_region(
 fn has_pages(pagemap: &File, address: u64, length: u64) -> io::Result<bool> {
     /// In the last of the 8 bytes for each page.
     const PRESENT_OR_SWAPPED: u8 = 0xc0;
-    let page_bytes = rustix::param::page_size() as u64;
+    let page_bytes = splitbrain_sys::page_bytes();
     let mut entries = vec![0; (length / page_bytes * 8) as usize];
     pagemap.read_exact_at(&mut entries, address / page_bytes * 8)?;
     Ok(entries.chunks(8).any(|entry| entry[7] & PRESENT_OR_SWAPPED != 0))

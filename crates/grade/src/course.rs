@@ -341,17 +341,19 @@ impl JobStarter {
 
     /// Checks that this machine has sandboxes, and that these have the programs which the scripts and the build name.
     fn test_box(&self, course: &Course) -> Result<(), ToolError> {
-        let succeeds = |command: String| {
+        let failure_of = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
             let task = Task::Build { command, built: results.path().join("built"), log: results.path().join("log") };
             match self.try_run(empty.path(), task, 0).map(|result| result.grade) {
-                Ok(RunGrade::Passed) => Ok(true),
-                Ok(RunGrade::Failed { .. }) => Ok(false),
+                Ok(RunGrade::Passed) => Ok(None),
+                Ok(RunGrade::Failed { reason, .. }) => Ok(Some(reason)),
                 Ok(RunGrade::NotGraded { reason }) => Err(explain(JobError { reason, is_refusal: false })),
                 Err(error) => Err(explain(error)),
             }
         };
-        succeeds("true".to_owned())?;
+        if let Some(reason) = failure_of("true".to_owned())? {
+            return Err(explain(JobError { reason, is_refusal: false }).into());
+        }
         let is_name = |word: &&str| word.chars().all(|c| c.is_alphanumeric() || "+-._/".contains(c));
         let builder = course.build.as_ref().and_then(|build| build.split_whitespace().next()).filter(is_name);
         let programs = course.scripts.iter().flat_map(|script| &script.programs).map(String::as_str);
@@ -368,7 +370,7 @@ impl JobStarter {
         }
         // Any other program is a file of the submission.
         for program in programs.into_iter().filter(|program| program.starts_with('/') || !program.contains('/')) {
-            if !succeeds(format!("command -v {}", shell_word(program)))? {
+            if failure_of(format!("command -v {}", shell_word(program)))?.is_some() {
                 return usage_error(missing_program(program));
             }
         }

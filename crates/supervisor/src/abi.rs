@@ -21,10 +21,7 @@ pub const MAX_SOCKADDR_BYTES: u64 = 128;
 /// The bits of a socket's type that are not flags.
 pub const SOCK_TYPE_MASK: i32 = 0xf;
 
-/// Returns the page size of this host.
-pub fn page_bytes() -> u64 {
-    rustix::param::page_size() as u64
-}
+pub use splitbrain_sys::page_bytes;
 
 /// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
 pub trait Plain: Copy {

@@ -8,8 +8,10 @@ pub mod arch;
 mod inheritance;
 #[cfg(target_os = "linux")]
 mod linux;
+mod pages;
 
 pub use arch::{enter_tracee_mode, leave_tracee_mode};
 pub use inheritance::{adopt_fd, is_ignored, pass_fd, start_new_session};
 #[cfg(target_os = "linux")]
 pub use linux::*;
+pub use pages::page_bytes;

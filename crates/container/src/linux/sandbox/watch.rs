@@ -143,7 +143,7 @@ impl Usage {
             threads: field(20)?,
             ticks: field(14)? + field(15)?,
             ticks_of_children: field(16)? + field(17)?,
-            resident_bytes: field(24)? * rustix::param::page_size() as u64,
+            resident_bytes: field(24)? * splitbrain_sys::page_bytes(),
         })
     }
 
