@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::hosts::master_on;
 
 const PROGRAM: &str =
     r#"run "sh -c 'echo $A $PWD > /tmp/seen; echo up; read l && echo $l > /tmp/typed; sleep 99'" network=ip"#;
@@ -31,7 +32,7 @@ fn an_option_is_neither_lost_nor_gained() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_binary_for_another_host_does_not_run_in_the_shell() {
     let directory = tempfile::tempdir().unwrap();
@@ -39,14 +40,15 @@ fn a_binary_for_another_host_does_not_run_in_the_shell() {
     // The header of macOS. A shell that does not look at it would go on to the second line.
     std::fs::write(&program, b"\xcf\xfa\xed\xfe\x0c\0\0\x01\nexit 0\n").unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    for (time, script) in [
-        ("virtual", "run \"./program\" network=localhost\ncluster servers=1\nwait 1s\n".to_owned()),
-        ("wall", "run \"./program\"\ncluster servers=1\n".to_owned()),
-        ("virtual", format!("{}exec s1 \"./program\"\n", super::setup::IDLE_SERVERS)),
+    for (host, time, script) in [
+        ("plain", "virtual", "run \"./program\" network=localhost\ncluster servers=1\nwait 1s\n"),
+        ("docker", "virtual", "run \"{project}/program\" network=ip folder={project}\ncluster servers=1\nwait 1s\n"),
+        ("plain", "wall", "run \"./program\"\ncluster servers=1\n"),
+        ("plain", "virtual", "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"./program\"\n"),
     ] {
-        let said = golden(&Run::start_in(directory.path(), &["--time", time], script).end());
+        let said = golden(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
         assert!(!said.starts_with("exit code: 0"), "{said}");
-        assert!(said.contains("`./program`: it is not a program for this host (linux on "), "{said}");
+        assert!(said.contains("/program`: it is not a program for this host (linux on "), "{said}");
     }
 }
 

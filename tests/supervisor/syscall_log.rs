@@ -46,7 +46,8 @@ fn checked_log(master: impl Fn(&Path) -> Command, directory: &TempDir, script: &
     log
 }
 
-/// On arm64 the dynamic loader aligns each library, and unmaps what is left over at a random address.
+/// Returns whether a line must be in every log. On arm64 the dynamic loader aligns each library, and unmaps what is left
+/// over, which depends on its address.
 fn repeats(line: &str) -> bool {
     cfg!(target_arch = "x86_64") || !line.contains("munmap(0x?")
 }

@@ -71,7 +71,8 @@ impl Supervisor {
 
     /// Makes the kernel execute `rewritten` in place of the syscall at whose entry a thread is stopped.
     pub fn replace_syscall(&self, tid: Tid, original: &Registers, rewritten: &Registers) -> nix::Result<()> {
-        // Seccomp filters, ours and Docker's, would take the program's first argument for the family of the socket.
+        // Older kernels show seccomp the program's own first argument. Of the syscalls that replace others, filters such
+        // as ours and Docker's check it only for `socket`.
         if !KEEPS_FIRST_ARG
             && rewritten.number() == libc::SYS_socket
             && original.number() != libc::SYS_socket

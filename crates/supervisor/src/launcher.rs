@@ -84,7 +84,7 @@ impl TracedCommand<'_> {
 /// # Errors
 /// The kernel refuses, or the program cannot be started.
 pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
-    let executable = Executable::find(argv);
+    let executable = Executable { words: argv, is_foreign: profile.is_foreign };
     become_tracee(profile)?;
     Err(executable.exec(|command| {
         unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));

@@ -111,6 +111,7 @@ mod tests {
 
     const WITH_NETWORK: Profile = Profile {
         is_go: false,
+        is_foreign: false,
         has_network: true,
         has_terminal: false,
         notes_refusals: false,

@@ -10,7 +10,7 @@ use std::{fs, io};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use splitbrain_container::{EmulatedMounts, RawPath, program_variable};
+use splitbrain_container::{EmulatedMounts, RawPath, is_foreign_program, program_variable};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
@@ -141,6 +141,7 @@ impl Supervisor {
         let directory = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone());
         let executable = argv.first().and_then(|name| self.find_executable(name, directory.as_deref()));
         let profile = Profile {
+            is_foreign: executable.as_deref().is_some_and(is_foreign_program),
             // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
             is_go: executable.is_some_and(|path| is_go(&path)),
             emulates_namespaces: self.namespaces.is_some(),

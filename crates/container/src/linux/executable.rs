@@ -1,6 +1,7 @@
 //! Replaces this process by a user's program.
 //!
-//! As in a shell, a text file without `#!` is a shell script. A binary file never is, although glibc treats it so.
+//! As in a shell, a text file without `#!` is a shell script. A program for another host is not, although glibc
+//! treats it so.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -27,17 +28,17 @@ const HEADER_BYTES: u64 = 20;
 
 /// A program and its arguments.
 pub struct Executable<'a> {
-    words: &'a [String],
-    /// Its file, if that is neither text nor a program for this host.
-    foreign_file: Option<PathBuf>,
+    /// The program's name, and then the arguments.
+    pub words: &'a [String],
+    /// Whether its file is [foreign](is_foreign_program).
+    pub is_foreign: bool,
 }
 
 impl<'a> Executable<'a> {
-    /// Looks at the program's file. A tracee does this first, so that these syscalls are not part of a run.
-    #[must_use]
-    pub fn find(words: &'a [String]) -> Self {
-        let file = words.first().and_then(|name| find_file(name));
-        Self { words, foreign_file: file.filter(|file| read_header(file).is_ok_and(|header| is_foreign(&header))) }
+    /// Looks at the program's file. For a tracee the supervisor does that, so that these syscalls are not part of a run.
+    pub(crate) fn find(words: &'a [String]) -> Self {
+        let file = words.first().and_then(|name| candidates(name).find(|file| file.is_file()));
+        Self { words, is_foreign: file.is_some_and(|file| is_foreign_program(&file)) }
     }
 
     /// Executes the program, whose environment `prepare` sets. Returns only on failure.
@@ -48,18 +49,20 @@ impl<'a> Executable<'a> {
         };
         prepare(&mut command);
         let (name, arguments) = (&self.words[0], &self.words[1..]);
-        // The kernel may have an emulator for it, and that may lack the program's loader.
-        if let Some(file) = &self.foreign_file
-            && let Err(error) = exec_without_shell(file, &command)
-            && let Some(libc::ENOEXEC | libc::ENOENT) = error.raw_os_error()
-        {
-            let reason = format!("it is not a program for this host ({OS} on {ARCH}); compile it here");
-            return not_started(name, &io::Error::other(reason));
+        if self.is_foreign {
+            // The kernel may have an emulator for it.
+            for file in candidates(name) {
+                let Err(error) = exec_without_shell(&file, &command);
+                if error.raw_os_error() == Some(libc::ENOEXEC) {
+                    let reason = format!("it is not a program for this host ({OS} on {ARCH}); compile it here");
+                    return not_started(name, &io::Error::other(reason));
+                }
+            }
         }
         let mut error = command.exec();
         // glibc gives a script without `#!` to the shell, and musl does not.
         if error.raw_os_error() == Some(libc::ENOEXEC)
-            && let Some(script) = find_file(name)
+            && let Some(script) = candidates(name).find(|file| file.is_file())
         {
             error = prepare(Command::new("/bin/sh").arg(script).args(arguments)).exec();
         }
@@ -67,10 +70,16 @@ impl<'a> Executable<'a> {
     }
 }
 
-/// Searches `PATH`, as `execvp` does.
-fn find_file(name: &str) -> Option<PathBuf> {
+/// Returns whether a file is binary, but not a program for this host.
+#[must_use]
+pub fn is_foreign_program(file: &Path) -> bool {
+    read_header(file).is_ok_and(|header| is_foreign(&header))
+}
+
+/// Returns the paths at which `PATH` may have a program.
+fn candidates(name: &str) -> impl Iterator<Item = PathBuf> {
     let search_path = if name.contains('/') { None } else { program_variable("PATH") }.unwrap_or_default();
-    env::split_paths(&search_path).map(|directory| directory.join(name)).find(|file| file.is_file())
+    Vec::from_iter(env::split_paths(&search_path).map(|directory| directory.join(name))).into_iter()
 }
 
 fn read_header(file: &Path) -> io::Result<Vec<u8>> {

@@ -25,8 +25,12 @@ type Reason = MultiThreadStopReason<u64>;
 
 impl GdbTarget<'_> {
     pub fn move_process(&mut self, is_interrupted: &dyn Fn() -> bool) -> io::Result<Reason> {
-        let is_step = matches!(self.motion, Motion::ReverseStep(_)) || self.plan.step.is_some();
-        if std::mem::take(&mut self.is_step_done) && is_step {
+        let is_step = match self.motion {
+            Motion::Forward => self.plan.step.is_some(),
+            Motion::ReverseStep(_) => true,
+            Motion::ReverseContinue | Motion::Refused(_) => false,
+        };
+        if std::mem::take(&mut self.skips_next_step) && is_step {
             return Ok(Reason::SignalWithThread { tid: gdb_tid(self.debuggee.stop.thread), signal: Signal::SIGTRAP });
         }
         if std::mem::take(&mut self.is_interrupt_due) {
@@ -39,7 +43,7 @@ impl GdbTarget<'_> {
             Motion::ReverseContinue => self.move_backwards(None, is_interrupted)?,
             Motion::ReverseStep(tid) => self.move_backwards(Some(tid), is_interrupted)?,
         };
-        self.is_step_done = GDB_STEPS_AFTER_WATCHPOINT && matches!(reason, Reason::Watch { .. });
+        self.skips_next_step = GDB_STEPS_AFTER_WATCHPOINT && matches!(reason, Reason::Watch { .. });
         if !matches!(reason, Reason::Terminated(_) | Reason::Exited(_)) {
             self.threads = self.debuggee.threads()?;
         }

@@ -46,7 +46,7 @@ pub struct GdbTarget<'a> {
     /// Whether Ctrl-C ends the next motion before it begins.
     pub is_interrupt_due: bool,
     /// Whether gdb is about to step over a watched write, which the process has already passed.
-    pub is_step_done: bool,
+    pub skips_next_step: bool,
     /// The thread that gdb has last named in a request to resume.
     pub resumed_thread: Option<i32>,
     /// The files that gdb has opened, by fd.
@@ -63,7 +63,7 @@ impl<'a> GdbTarget<'a> {
             plan: StopPlan::default(),
             motion: Motion::Forward,
             is_interrupt_due: false,
-            is_step_done: false,
+            skips_next_step: false,
             resumed_thread: None,
             files: BTreeMap::new(),
             known: StopPlan::default(),

@@ -97,6 +97,8 @@ pub struct Test {
 pub struct Profile {
     /// Whether the program is written in Go.
     pub is_go: bool,
+    /// Whether the program is for another host.
+    pub is_foreign: bool,
     /// Whether the node has a network.
     pub has_network: bool,
     /// Whether the node has a terminal, which implies a network.

@@ -6,7 +6,9 @@ use rustix::io::Errno;
 use crate::abi::{PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TAGGED_ADDR_CTRL};
 use crate::action::SyscallAction::{Block, PassThrough};
 use crate::arch::syscalls::*;
-use crate::arch::{HAS_MADV_FREE, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load};
+use crate::arch::{
+    HAS_MADV_FREE, HAS_POINTER_TAGS, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load,
+};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
@@ -140,14 +142,15 @@ const MADVISE_TRAP: Trap = Trap::If(MADVISE_RULES.split_at(MADVISE_RULES.len() -
 
 #[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
-    &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)],
-      &[is(0, PR_SET_TAGGED_ADDR_CTRL)],
+    &[&[is(0, PR_SET_TAGGED_ADDR_CTRL)], &[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)],
+      &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)],
       // For `syscall_buffer/`.
       &[is(0, PR_SET_SECCOMP)], &[is(0, PR_SET_SYSCALL_USER_DISPATCH)],
       &[is(0, PR_SET_DUMPABLE), is(1, 0)]];
-/// The last rule is for emulated namespaces.
-const PRCTL_TRAP: Trap =
-    Trap::Depending(|it| Trap::If(&PRCTL_RULES[..PRCTL_RULES.len() - usize::from(!it.emulates_namespaces)]));
+/// The first rule is for CPUs with tags in pointers, and the last for emulated namespaces.
+const PRCTL_TRAP: Trap = Trap::Depending(|it| {
+    Trap::If(&PRCTL_RULES[usize::from(!HAS_POINTER_TAGS)..PRCTL_RULES.len() - usize::from(!it.emulates_namespaces)])
+});
 
 /// Defines `TABLE` from its rows, and `NAMES` from the constants in them.
 macro_rules! table {

@@ -157,9 +157,13 @@ impl Instruction {
                 plain(MemoryOffset::Immediate(self.signed_bits(21, 15) << scale))
             }
             (0b111, 0b000 | 0b001 | 0b100 | 0b101) => self.single_register_memory(),
-            _ if self.is_set(31) && self.bits(28, 25) == 0b0010 => self.sve_memory(),
+            _ if self.is_set(31) && self.is_of_sve() => self.sve_memory(),
             _ => return None,
         })
+    }
+
+    fn is_of_sve(self) -> bool {
+        self.bits(28, 25) == 0b0010
     }
 
     /// Offsets in whole vectors, and vectors of offsets, are left out.
@@ -222,8 +226,11 @@ impl Instruction {
         (self.is_set(31) && self.bits(28, 24) == 0b1_0000).then(|| (address & !0xfff).wrapping_add_signed(pages << 12))
     }
 
-    /// Extends the value of `rm` as the field `option` says.
+    /// Extends the value of `rm` as the field `option` says. SVE has no such field.
     pub fn extend(self, value: u64) -> u64 {
+        if self.is_of_sve() {
+            return value;
+        }
         let unused = 64 - (8 << self.bits(14, 13));
         if self.is_set(15) {
             ((value << unused).cast_signed() >> unused).cast_unsigned()

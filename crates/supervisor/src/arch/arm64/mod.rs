@@ -49,6 +49,8 @@ pub const RESTARTS_AFTER_SIGNAL_STOP: bool = false;
 /// Whether a node has `MADV_FREE`. With it, redis would look for a bug of arm64 kernels in `/proc/self/smaps`, and refuse to
 /// start because a node has no real figures there.
 pub const HAS_MADV_FREE: bool = false;
+/// Whether the kernel has `PR_SET_TAGGED_ADDR_CTRL`. A node is refused it: emulated syscalls do not remove tags.
+pub const HAS_POINTER_TAGS: bool = true;
 
 /// The part of an instruction that a breakpoint replaces.
 pub type BreakpointCode = [u8; 4];

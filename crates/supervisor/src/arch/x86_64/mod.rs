@@ -44,6 +44,8 @@ pub const RESTARTS_AFTER_SIGNAL_STOP: bool = true;
 
 /// Whether a node has `MADV_FREE`.
 pub const HAS_MADV_FREE: bool = true;
+/// Whether the kernel has `PR_SET_TAGGED_ADDR_CTRL`.
+pub const HAS_POINTER_TAGS: bool = false;
 
 /// The part of an instruction that a breakpoint replaces.
 pub type BreakpointCode = [u8; 1];
