@@ -42,7 +42,11 @@ fn a_binary_for_another_host_does_not_run_in_the_shell() {
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     for (host, time, script) in [
         ("plain", "virtual", "run \"./program\" network=localhost\ncluster servers=1\nwait 1s\n"),
-        ("docker", "virtual", "run \"{project}/program\" network=ip folder={project}\ncluster servers=1\nwait 1s\n"),
+        (
+            "docker",
+            "virtual",
+            "run \"/run/splitbrain/project/program\" network=ip folder={project}\ncluster servers=1\n",
+        ),
         ("plain", "wall", "run \"./program\"\ncluster servers=1\n"),
         ("plain", "virtual", "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"./program\"\n"),
     ] {

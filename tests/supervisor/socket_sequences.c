@@ -380,8 +380,30 @@ static int open_socket(void) {
     return slot;
 }
 
+static bool reuses_port(int slot) {
+    int value = 0;
+    getsockopt(slots[slot].fd, SOL_SOCKET, SO_REUSEPORT, &value, &(socklen_t){sizeof value});
+    return value;
+}
+
+// Linux 6.12 lets a socket join a listener with SO_REUSEPORT although a socket without it has the port. Recent kernels
+// do not.
+static bool joins_mixed_port(int slot, in_port_t port) {
+    bool has_listener = false, has_other = false;
+    if (run->type != SOCK_STREAM || !port || !reuses_port(slot)) return false;
+    for (int other = 0; other < SLOTS; other++) {
+        Name name = {0};
+        if (!slots[other].open || getsockname(slots[other].fd, &name.any, &(socklen_t){sizeof name})) continue;
+        if (name.v4.sin_port != port) continue;
+        has_listener |= slots[other].listens && reuses_port(other);
+        has_other |= !reuses_port(other);
+    }
+    return has_listener && has_other;
+}
+
 static void call_bind(int slot) {
     Address address = random_address(slot, percent(15) ? 0 : fixed_port(), 55);
+    if (joins_mixed_port(slot, address.name.v4.sin_port)) return;
     begin("bind", slot);
     print_address(",", &address.name, address.length);
     finish(bind(slots[slot].fd, &address.name.any, address.length));

@@ -147,7 +147,17 @@ fn typed_lines_and_packets_reach_servers_that_spin_also_after_a_pause_and_a_rest
 #[ignore = "slow"]
 fn loops_in_go_end_and_repeat() {
     let (_directory, program) = build("go build -o", "loops.go");
-    assert_eq!(repeated(&each(&program, "flag mutex select closed")), "flag: 1\nmutex: 1\nselect: 1\nclosed: 1\n");
+    for kind in ["flag", "mutex", "select"] {
+        assert_eq!(repeated(&each(&program, kind)), format!("{kind}: 1\n"));
+    }
+}
+
+#[needs(go, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_that_selects_among_closed_channels_ends_and_repeats() {
+    let (_directory, program) = build("go build -o", "loops.go");
+    assert_eq!(repeated(&each(&program, "closed")), "closed: 1\n");
 }
 
 #[needs(rustc, namespaces, ptrace)]
