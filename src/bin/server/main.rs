@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 use clap::error::ErrorKind;
+use mimalloc::MiMalloc;
 use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
@@ -18,6 +19,10 @@ use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_realtime::server::ServerOptions;
 use splitbrain_standalone::arguments::{ServerArguments, default_data};
 use splitbrain_standalone::{console, resizing};
+
+// Evicting old blocks fragments the heap of glibc's allocator, which makes all later allocations slower.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     let arguments =
