@@ -111,9 +111,11 @@ fn threads_stalls_and_forks_run_as_without_the_log() {
     checked_log(master_in, &directory, random, 0);
     let log = checked_log(master_in, &directory, THREADS, 0);
     assert_eq!(log.matches(", \"\", 0) = 0").count(), 600);
-    for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0", ") = ? (never returned) <0.01"] {
+    for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0"] {
         assert!(log.contains(part), "{part}: {log}");
     }
+    let pause = if cfg!(target_arch = "x86_64") { "] pause(" } else { "] ppoll(" };
+    assert!(log.lines().any(|line| line.contains(pause) && line.contains(" = ? (never returned) <0.01")), "{log}");
 }
 
 #[needs(ptrace, cc)]

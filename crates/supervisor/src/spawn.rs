@@ -10,7 +10,7 @@ use std::{fs, io};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use splitbrain_container::{EmulatedMounts, RawPath, is_foreign_program, program_variable};
+use splitbrain_container::{EmulatedMounts, RawPath, is_foreign_program, program_paths};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
@@ -192,9 +192,7 @@ impl Supervisor {
 
     /// Searches `PATH`, as `execvp` does in `directory`.
     fn find_executable(&self, name: &str, directory: Option<&Path>) -> Option<PathBuf> {
-        let search_path = if name.contains('/') { ".".into() } else { program_variable("PATH")? };
-        let candidates =
-            std::env::split_paths(&search_path).map(|it| directory.unwrap_or(".".as_ref()).join(it).join(name));
-        candidates.map(|path| self.path_on_host(&path, LastLink::Follow)).find(|file| file.is_file())
+        let paths = program_paths(name).into_iter().map(|path| directory.unwrap_or(".".as_ref()).join(path));
+        paths.map(|path| self.path_on_host(&path, LastLink::Follow)).find(|file| file.is_file())
     }
 }

@@ -37,7 +37,7 @@ pub struct Executable<'a> {
 impl<'a> Executable<'a> {
     /// Looks at the program's file. For a tracee the supervisor does that, so that these syscalls are not part of a run.
     pub(crate) fn find(words: &'a [String]) -> Self {
-        let file = words.first().and_then(|name| candidates(name).find(|file| file.is_file()));
+        let file = words.first().and_then(|name| program_paths(name).into_iter().find(|file| file.is_file()));
         Self { words, is_foreign: file.is_some_and(|file| is_foreign_program(&file)) }
     }
 
@@ -51,7 +51,7 @@ impl<'a> Executable<'a> {
         let (name, arguments) = (&self.words[0], &self.words[1..]);
         if self.is_foreign {
             // The kernel may have an emulator for it.
-            for file in candidates(name) {
+            for file in program_paths(name) {
                 let Err(error) = exec_without_shell(&file, &command);
                 if error.raw_os_error() == Some(libc::ENOEXEC) {
                     let reason = format!("it is not a program for this host ({OS} on {ARCH}); compile it here");
@@ -62,7 +62,7 @@ impl<'a> Executable<'a> {
         let mut error = command.exec();
         // glibc gives a script without `#!` to the shell, and musl does not.
         if error.raw_os_error() == Some(libc::ENOEXEC)
-            && let Some(script) = candidates(name).find(|file| file.is_file())
+            && let Some(script) = program_paths(name).into_iter().find(|file| file.is_file())
         {
             error = prepare(Command::new("/bin/sh").arg(script).args(arguments)).exec();
         }
@@ -77,9 +77,10 @@ pub fn is_foreign_program(file: &Path) -> bool {
 }
 
 /// Returns the paths at which `PATH` may have a program.
-fn candidates(name: &str) -> impl Iterator<Item = PathBuf> {
+#[must_use]
+pub fn program_paths(name: &str) -> Vec<PathBuf> {
     let search_path = if name.contains('/') { None } else { program_variable("PATH") }.unwrap_or_default();
-    Vec::from_iter(env::split_paths(&search_path).map(|directory| directory.join(name))).into_iter()
+    env::split_paths(&search_path).map(|directory| directory.join(name)).collect()
 }
 
 fn read_header(file: &Path) -> io::Result<Vec<u8>> {

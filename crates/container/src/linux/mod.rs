@@ -20,7 +20,7 @@ mod sandbox;
 mod socket_filter;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-pub use executable::{Executable, is_foreign_program};
+pub use executable::{Executable, is_foreign_program, program_paths};
 pub use guard::isolating_guard;
 pub use host_errors::{is_refusal, refusal};
 pub use ipc_keys::HostIpcKey;

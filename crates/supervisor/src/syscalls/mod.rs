@@ -92,7 +92,7 @@ pub struct Test {
     pub is_equal: bool,
 }
 
-/// What the filter of a program may depend on.
+/// What the start of a program and its filter may depend on.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Profile {
     /// Whether the program is written in Go.
