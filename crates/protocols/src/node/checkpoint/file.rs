@@ -117,11 +117,13 @@ pub struct CheckpointFile {
     writer: Option<io::Result<JoinHandle<io::Result<()>>>>,
     /// Whether the last write has failed. Failures in a row are reported once.
     is_failing: bool,
+    /// The size of the last checkpoint that was encoded, in bytes.
+    last_size: usize,
 }
 
 impl CheckpointFile {
     pub fn new(path: PathBuf, owner: LogOwner) -> Self {
-        Self { path, owner, writer: None, is_failing: false }
+        Self { path, owner, writer: None, is_failing: false, last_size: 0 }
     }
 
     /// Reads the checkpoint, if there is one.
@@ -142,11 +144,14 @@ impl CheckpointFile {
 
     /// Encodes a checkpoint, and begins to write it. Returns its size in bytes.
     pub fn write(&mut self, end: FrameEnd, marks: &[Mark], machine: &dyn StandaloneMachine) -> u64 {
-        let mut body = postcard::to_stdvec(&(&self.owner, end, marks)).expect("memory takes any number of bytes");
+        // A buffer that grows leaves its copies resident for a while, whereas unused capacity is not resident.
+        let mut body = Vec::with_capacity(2 * self.last_size);
+        postcard::to_io(&(&self.owner, end, marks), &mut body).expect("memory takes any number of bytes");
         machine.save(&mut body);
-        let (path, size) = (self.path.clone(), (HEADER_BYTES + body.len()) as u64);
+        self.last_size = HEADER_BYTES + body.len();
+        let path = self.path.clone();
         self.writer = Some(thread::Builder::new().name("checkpoint".to_owned()).spawn(move || replace(&path, &body)));
-        size
+        self.last_size as u64
     }
 
     /// Returns whether a write has begun, and [`take_error`](Self::take_error) has not seen its end.
