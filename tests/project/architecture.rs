@@ -17,7 +17,7 @@ const LAYERS: &[(&str, Layers)] = &[
         "crates/core/src",
         &[
             &["base"],
-            &["gap"],
+            &["checks", "gap"],
             &["wording", "store"],
             &["fault", "ip", "ledger"],
             &["wire"],

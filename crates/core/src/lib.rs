@@ -5,6 +5,7 @@
 
 pub mod base;
 
+pub mod checks;
 pub mod gap;
 
 pub mod wording;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Span, Time, Verdict};
 use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
 use splitbrain_core::wire::control::Revision;
@@ -133,6 +134,8 @@ pub struct ScriptOutcome {
     pub unjudged_promise: Option<Consistency>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
+    /// The checks on which the verdict rests.
+    pub checks: CheckCounts,
     /// What the run could not test, and its other warnings.
     pub gaps: Vec<Gap>,
     /// The number of messages among servers and services.
@@ -578,6 +581,7 @@ impl Runner {
             unanswered: None,
             unjudged_promise: None,
             storm: self.cluster().conduct.storm.clone(),
+            checks: self.checks().clone(),
             gaps: self.gaps().to_vec(),
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
@@ -774,6 +778,12 @@ impl Runner {
     #[must_use]
     pub fn judgments(&self) -> u64 {
         self.experiment.reports.judgments
+    }
+
+    /// Returns the results of the checks so far.
+    #[must_use]
+    pub fn checks(&self) -> &CheckCounts {
+        &self.experiment.reports.checks
     }
 
     /// Returns whether a check has failed so far.

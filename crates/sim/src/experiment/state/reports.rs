@@ -8,6 +8,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
@@ -37,6 +38,7 @@ pub struct Reports {
     /// How many lines and snapshots commands have printed.
     pub printed_outputs: u64,
     pub findings: Vec<ScriptFinding>,
+    pub checks: CheckCounts,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     pub passed_checks: BTreeSet<&'static str>,
     /// How often a check has passed with evidence about the servers. A search reports schedules without any.
