@@ -76,6 +76,8 @@ pub enum GapKind {
     StaleStall,
     /// The host lacks a feature, so the run used a weaker substitute.
     HostFallback,
+    /// A random role stood for other servers than a reader of the script would expect.
+    MisleadingRole,
     /// Any other warning, such as one about a failed write or an exception in a log.
     #[serde(other)]
     Other,

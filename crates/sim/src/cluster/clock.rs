@@ -115,8 +115,21 @@ pub struct NodeClock {
     shown_date: NodeDate,
     /// By how much jumps back have delayed timers, less what later jumps ahead have made up for.
     delay_of_timers: Span,
+    /// When the clock will have made up for its jumps back.
+    timers_delayed_until: Time,
     /// The faults that have made the clock wrong, and when, as long as no step and no timer has depended on it.
     unseen: Vec<(TrackedFault, ClockFault, Time)>,
+}
+
+/// How wrong the clock of a node is.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockError {
+    /// The rate of the clock.
+    pub rate: ClockRate,
+    /// The distance of its time, or of its date, from the correct one.
+    pub offset: Span,
+    /// When the clock will have made up for its jumps back.
+    pub timers_delayed_until: Time,
 }
 
 impl NodeClock {
@@ -130,6 +143,14 @@ impl NodeClock {
     #[must_use]
     pub fn is_true(&self) -> bool {
         self.clock.is_true() && self.date.offset == 0
+    }
+
+    /// Returns how wrong the clock is at `master`.
+    #[must_use]
+    pub fn error(&self, master: Time) -> ClockError {
+        let time_offset = self.reading(master).0.abs_diff(master.0);
+        let offset = Span(time_offset.max(self.date.offset.unsigned_abs()));
+        ClockError { rate: self.clock.rate, offset, timers_delayed_until: self.timers_delayed_until }
     }
 
     /// Returns the date, which only a node under the supervisor sees.
@@ -205,6 +226,9 @@ impl NodeClock {
         let delay = (self.delay_of_timers + (old - new_reading)).0.saturating_sub((new_reading - old).0);
         // A date that jumps back delays the timers that wait for a date.
         self.delay_of_timers = Span(delay.saturating_add_signed(date_before.offset - self.date.offset));
+        if matches!(fault, ClockFault::Jump { .. }) {
+            self.timers_delayed_until = master + self.delay_of_timers;
+        }
         if self.clock.rebased(master) == before && self.date == date_before {
             return Vec::from_iter(new.unused("clock", NoEffect::ClockUnchanged));
         }

@@ -132,7 +132,7 @@ pub fn claim_holds(
 }
 
 /// Returns the servers that a claim is about: those that it names, or all that can show their state now.
-fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
+pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
     let cluster = &experiment.cluster;
     let is_running = |server: &NodeName| cluster.is_running(*server) && !cluster.capabilities(*server).network;
     named.map_or_else(|| experiment.servers.iter().copied().filter(is_running).collect(), <[_]>::to_vec)

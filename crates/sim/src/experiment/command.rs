@@ -91,9 +91,9 @@ pub struct CommandFacts<'c> {
     pub fault: Option<ScriptedFault>,
     /// The mark that it sets for a search.
     pub fault_mark: Option<FaultMark>,
-    /// Whether this check can run without checking anything. It then counts its own
-    /// [judgments](crate::experiment::Runner::judgments); any other check is one whenever it runs.
-    pub may_lack_evidence: bool,
+    /// Whether the result of this check comes after the command: at the end of a workload, or from a golden file. Any
+    /// other check is undecided if it ends without a result.
+    pub is_decided_later: bool,
     /// The protocols for which it declares the script to be valid. Servers run the first one.
     pub protocols: &'c [&'static Protocol],
     /// The seed that it sets.
@@ -102,6 +102,8 @@ pub struct CommandFacts<'c> {
     pub snapshot_name: Option<&'c str>,
     /// Whether it may come between a typed line that ends a program, and its `expect exit`.
     pub may_precede_expected_exit: bool,
+    /// Whether it types a line at programs.
+    pub types_line: bool,
     /// Whether it tells the master how to find the leader of servers that do not report their role.
     pub tells_leader: bool,
     /// The servers to which an option limits it, if it is `role` or `workload`.

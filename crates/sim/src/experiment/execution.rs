@@ -8,25 +8,38 @@ use splitbrain_script::{Topic, WhenCondition};
 
 use crate::cluster::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
-use crate::experiment::state::{Experiment, HeldExit, WorkloadRun};
+use crate::experiment::state::{CheckOutcome, Experiment, HeldExit, WorkloadRun};
 
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-    // `when` is listed with the faults of messages, but only its nested command can be one.
-    let is_fault = matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
-        && statement.command.nested.is_none();
+    let is_fault = is_fault(statement);
     experiment.fault_periods.have_faults |= is_fault && experiment.fault_periods.is_open;
     let facts = statement.action.facts();
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
         experiment.recheck_outputs()?;
     }
+    if experiment.settings.compares_outputs && (is_fault || statement.command.topic == Topic::Clients) {
+        experiment.cluster.end_startup_output()?;
+    }
+    experiment.note_intact_disks();
+    let earlier_results = experiment.reports.checks.results();
     statement.action.run(experiment, statement)?;
-    let can_fail = statement.command.is_check || statement.command.must_succeed;
-    experiment.reports.judgments += u64::from(can_fail && !facts.may_lack_evidence);
+    let owes_result = (statement.command.is_check || statement.command.must_succeed) && !facts.is_decided_later;
+    if owes_result && experiment.reports.checks.results() == earlier_results {
+        let name = statement.command.name;
+        experiment.conclude(name, CheckOutcome::no_evidence(format!("`{name}` ended without checking anything")))?;
+    }
     restore_connections(experiment)?;
     let unused = experiment.cluster.switch.registry.take_unused();
     experiment.warn_of_unused(unused)
+}
+
+/// Returns whether a command changes servers, links or messages.
+pub fn is_fault(statement: &Statement) -> bool {
+    // `when` is listed with the faults of messages, but only its nested command can be one.
+    matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
+        && statement.command.nested.is_none()
 }
 
 /// Restores broken connections whose links are no longer cut. This runs after every command, because several commands
@@ -297,6 +310,7 @@ fn run_triggered(experiment: &mut Experiment, condition: &WhenCondition, when: &
     let command = when.nested();
     let text = format!("{condition}: {}", command.canonical());
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text })?;
+    experiment.has_triggered_fault |= is_fault(command);
     experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command))?;
     handle_node_exits(experiment)
 }

@@ -13,13 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Role, Target};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
-use crate::experiment::state::Experiment;
+use crate::experiment::execution::is_fault;
+use crate::experiment::inspection::names;
+use crate::experiment::state::{Contradiction, DrawPurpose, Experiment, RoleDraw, ServerCondition, is_drawn};
 
 /// Says whether a role may stand for a server.
 pub type Eligible = fn(&SimulatedCluster, NodeName) -> bool;
@@ -40,6 +43,17 @@ impl ResolvedRoles {
             Target::Named(named) => self.names.get(&named.name).cloned().unwrap_or_default(),
         }
     }
+
+    /// Returns the nodes that several targets stand for, each once.
+    fn nodes_of_all(&self, targets: &[Target]) -> Vec<NodeName> {
+        let mut nodes = Vec::new();
+        for node in targets.iter().flat_map(|target| self.nodes_of(target)) {
+            if !nodes.contains(&node) {
+                nodes.push(node);
+            }
+        }
+        nodes
+    }
 }
 
 /// Resolves the roles of a command to servers that are `eligible`. The transcript shows them.
@@ -50,6 +64,27 @@ pub fn resolve_roles(
     experiment: &mut Experiment,
     statement: &Statement,
     eligible: Eligible,
+) -> Result<ResolvedRoles, RunError> {
+    resolve_for(experiment, statement, eligible, &purpose_of(statement))
+}
+
+/// Returns the servers to which `let` gives a name.
+pub fn resolve_name(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    name: &str,
+    targets: &[Target],
+) -> Result<Vec<NodeName>, RunError> {
+    experiment.role_draws.forget_name(name);
+    let purpose = DrawPurpose::Name(name.to_owned());
+    Ok(resolve_for(experiment, statement, SimulatedCluster::runs_program, &purpose)?.nodes_of_all(targets))
+}
+
+fn resolve_for(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    eligible: Eligible,
+    purpose: &DrawPurpose,
 ) -> Result<ResolvedRoles, RunError> {
     let roles: BTreeSet<_> = statement.roles.iter().copied().collect();
     let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names: Rc::clone(&experiment.server_names) };
@@ -80,7 +115,68 @@ pub fn resolve_roles(
         }
         resolved.roles.insert(role, servers);
     }
+    compare_draws(experiment, statement, &resolved, purpose)?;
     Ok(resolved)
+}
+
+fn purpose_of(statement: &Statement) -> DrawPurpose {
+    let command = &statement.command;
+    if is_fault(statement) {
+        DrawPurpose::Fault(command.name)
+    } else if command.is_check && statement.action.facts().workload_time.is_none() {
+        DrawPurpose::Check
+    } else if statement.action.facts().types_line {
+        DrawPurpose::Input
+    } else {
+        DrawPurpose::Other
+    }
+}
+
+/// Warns of the first random role that contradicts an earlier command, and remembers all of them.
+fn compare_draws(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    resolved: &ResolvedRoles,
+    purpose: &DrawPurpose,
+) -> Result<(), RunError> {
+    let mut draws = Vec::new();
+    for (&role, servers) in &resolved.roles {
+        if is_drawn(role) && !servers.is_empty() {
+            let line = statement.place.line;
+            draws.push(RoleDraw { role, servers: servers.clone(), line, purpose: purpose.clone() });
+        }
+    }
+    let message = draws.iter().find_map(|new| {
+        let (old, how) = experiment.role_draws.contradiction(new, |server| condition_of(experiment, server))?;
+        Some(describe_contradiction(old, new, how))
+    });
+    for draw in draws {
+        experiment.role_draws.add(draw);
+    }
+    match message {
+        Some(message) => experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message)),
+        None => Ok(()),
+    }
+}
+
+fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
+    let cluster = &experiment.cluster;
+    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.switch.is_open(server, *other));
+    ServerCondition { is_running: cluster.is_running(server), is_cut_off }
+}
+
+fn describe_contradiction(old: &RoleDraw, new: &RoleDraw, how: Contradiction) -> String {
+    let now = format!("`{}` is drawn anew, as {}", new.role.word(), names(&new.servers));
+    let before = format!("the `{}` of line {} ({})", old.role.word(), old.line, names(&old.servers));
+    match how {
+        Contradiction::OtherServers => {
+            let role = old.role.word();
+            format!("{now}, and is not {before}; name the servers once with `let NAME = {role}`, and use the name")
+        }
+        Contradiction::Overlap => {
+            format!("{now}, and overlaps {before}; roles of different lines are independent, so list the servers")
+        }
+    }
 }
 
 /// Returns the nodes that these `targets` of a command stand for, each once. Roles stand for `eligible` servers only.
@@ -90,14 +186,7 @@ pub fn resolve_targets(
     targets: &[Target],
     eligible: Eligible,
 ) -> Result<Vec<NodeName>, RunError> {
-    let roles = resolve_roles(experiment, statement, eligible)?;
-    let mut nodes = Vec::new();
-    for node in targets.iter().flat_map(|target| roles.nodes_of(target)) {
-        if !nodes.contains(&node) {
-            nodes.push(node);
-        }
-    }
-    Ok(nodes)
+    Ok(resolve_roles(experiment, statement, eligible)?.nodes_of_all(targets))
 }
 
 /// Returns whether a role has a meaning only among the replicas of one system.

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Span, Time, Verdict};
-use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::checks::CheckCounts;
+use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
 use splitbrain_core::wire::control::Revision;
@@ -136,6 +136,9 @@ pub struct ScriptOutcome {
     pub storm: Option<MessageStorm>,
     /// The checks on which the verdict rests.
     pub checks: CheckCounts,
+    /// The checks that `verify all` has skipped, each with the reason.
+    #[serde(skip)]
+    pub omitted_checks: BTreeMap<&'static str, String>,
     /// What the run could not test, and its other warnings.
     pub gaps: Vec<Gap>,
     /// The number of messages among servers and services.
@@ -582,6 +585,7 @@ impl Runner {
             unjudged_promise: None,
             storm: self.cluster().conduct.storm.clone(),
             checks: self.checks().clone(),
+            omitted_checks: self.experiment.reports.checks.omissions().clone(),
             gaps: self.gaps().to_vec(),
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
@@ -774,16 +778,16 @@ impl Runner {
         self.experiment.reports.passed_checks.iter().copied()
     }
 
-    /// Returns how often a check has passed with evidence about the servers.
+    /// Returns how often a check has decided with evidence about the servers.
     #[must_use]
     pub fn judgments(&self) -> u64 {
-        self.experiment.reports.judgments
+        self.experiment.reports.checks.judgments()
     }
 
     /// Returns the results of the checks so far.
     #[must_use]
     pub fn checks(&self) -> &CheckCounts {
-        &self.experiment.reports.checks
+        self.experiment.reports.checks.counts()
     }
 
     /// Returns whether a check has failed so far.

@@ -5,6 +5,7 @@
 //!
 //! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
 
+mod checks;
 mod client_links;
 mod compared_outputs;
 mod evidence;
@@ -16,6 +17,7 @@ mod operations;
 mod origins;
 mod read_back;
 mod reports;
+mod role_draws;
 mod service;
 mod settings;
 mod stacks;
@@ -25,6 +27,7 @@ mod workload;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+pub use checks::{Cause, CheckOutcome, Violation};
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
 pub use gaps::GapLog;
@@ -32,12 +35,14 @@ pub use hints::{Hints, certificate_hint};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
-pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ProgramFailure, ScriptFinding};
+pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
+pub use role_draws::{Contradiction, DrawPurpose, RoleDraw, RoleDraws, ServerCondition, is_drawn};
 pub use service::{EachServes, MissingService, ServiceGoal};
-pub use settings::{DEFAULT_SEED, Settings};
+pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
 
+use splitbrain_checker::history::Moment;
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
@@ -61,6 +66,7 @@ pub struct Experiment {
     pub servers: BTreeSet<NodeName>,
     /// The servers for which each name of the script stands.
     pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
+    pub role_draws: RoleDraws,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
@@ -83,6 +89,10 @@ pub struct Experiment {
     pub hints: Hints,
     /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
     pub checks_disk_option: bool,
+    /// Whether a `when` command has injected a fault since a check last reset this.
+    pub has_triggered_fault: bool,
+    /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
+    pub disks_intact_at: Moment,
     has_begun: bool,
 }
 
@@ -193,6 +203,16 @@ impl Experiment {
                 damaged * 2 >= self.members().len()
                     || self.servers.iter().any(|server| self.cluster.has_gaps_on_disk(*server))
             }
+        }
+    }
+
+    /// Notes how far the history has come with intact disks. Their damage excuses no violation up to there.
+    pub fn note_intact_disks(&mut self) {
+        if let Some(evidence) = &self.evidence
+            && self.settings.wants_disks
+            && !self.has_lost_disks()
+        {
+            self.disks_intact_at = Moment { number: evidence.position(), at: self.cluster.now() };
         }
     }
 

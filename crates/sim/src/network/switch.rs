@@ -192,6 +192,12 @@ impl Switch {
         both_ways(one, other).into_iter().any(|ends| self.is_cut_one_way(ends))
     }
 
+    /// Returns whether both directions between two nodes are cut.
+    #[must_use]
+    pub fn is_cut_both_ways(&self, one: NodeName, other: NodeName) -> bool {
+        both_ways(one, other).into_iter().all(|ends| self.is_cut_one_way(ends))
+    }
+
     /// Returns whether a fault of this direction may treat messages differently: by their type, at random, or by their
     /// length.
     #[must_use]

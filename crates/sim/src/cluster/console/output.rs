@@ -18,6 +18,8 @@ pub struct ConsoleOutput {
     old: usize,
     /// The incomplete line before the first typed line. `None` until a line is typed.
     prompt: Option<String>,
+    /// The offset at which the script first did something to the cluster that this program could respond to.
+    startup_end: Option<usize>,
 }
 
 /// The output between an offset and the present.
@@ -58,6 +60,20 @@ impl ConsoleOutput {
         text.strip_suffix(self.prompt.as_deref().unwrap_or_default()).unwrap_or(text).trim().to_owned()
     }
 
+    /// Returns whether the program has printed nothing since the script first gave the cluster something to do.
+    #[must_use]
+    pub fn has_only_startup_output(&self) -> bool {
+        self.startup_end.is_none_or(|startup_end| self.since(startup_end).text.trim().is_empty())
+    }
+
+    pub(in crate::cluster) fn is_starting(&self) -> bool {
+        self.startup_end.is_none()
+    }
+
+    pub(in crate::cluster) fn end_startup(&mut self) {
+        self.startup_end.get_or_insert(self.end);
+    }
+
     /// Records that a check has seen the output so far.
     pub fn note_check(&mut self) {
         self.checked = self.end;
@@ -79,6 +95,7 @@ impl ConsoleOutput {
     }
 
     pub(in crate::cluster) fn note_other_line(&mut self) {
+        self.end_startup();
         self.old = self.checked;
     }
 

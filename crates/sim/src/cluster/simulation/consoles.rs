@@ -73,6 +73,20 @@ impl SimulatedCluster {
         Ok(self.nodes.get_mut(name).and_then(|node| node.console.as_mut()).map(|console| &mut console.output))
     }
 
+    /// Marks all that programs have printed so far as their start-up output, unless that has ended before.
+    ///
+    /// # Errors
+    /// If a log cannot be read.
+    pub fn end_startup_output(&mut self) -> Result<(), RunError> {
+        for name in self.node_names() {
+            let is_starting = self.node(name).console.as_ref().is_some_and(|console| console.output.is_starting());
+            if is_starting && let Some(output) = self.console_output(name)? {
+                output.end_startup();
+            }
+        }
+        Ok(())
+    }
+
     /// Ends the waits for responses that are complete, and returns what is left.
     pub fn console_wait(&mut self) -> ConsoleWait {
         let (now, mut wait) = (self.now, None);

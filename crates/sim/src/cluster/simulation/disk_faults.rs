@@ -7,6 +7,7 @@ use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
 
+use crate::cluster::clock::ClockError;
 use crate::cluster::queue::DeferredControl;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
@@ -99,6 +100,12 @@ impl SimulatedCluster {
     #[must_use]
     pub fn has_shifted_timers(&self, name: NodeName) -> bool {
         self.nodes.get(name).is_some_and(|node| node.clock.shifts_timers())
+    }
+
+    /// Returns how wrong the clock of this node is.
+    #[must_use]
+    pub fn clock_error(&self, name: NodeName) -> Option<ClockError> {
+        self.nodes.get(name).map(|node| node.clock.error(self.now))
     }
 
     /// Returns whether a crash of this node is ordered for later.

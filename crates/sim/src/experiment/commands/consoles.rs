@@ -59,7 +59,12 @@ impl Command for TypeLine {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NETWORK, may_precede_expected_exit: true, ..CommandFacts::default() }
+        CommandFacts {
+            needs: NodeNeeds::NETWORK,
+            may_precede_expected_exit: true,
+            types_line: true,
+            ..CommandFacts::default()
+        }
     }
 }
 
@@ -184,9 +189,22 @@ pub fn check_equal_outputs(
         }
     }
     if result.holds == wanted && sense == ClaimSense::Holds {
+        warn_of_startup_output(experiment, servers)?;
         experiment.watch_outputs(servers)?;
     }
     Ok(result)
+}
+
+/// Warns if equal outputs are only banners, which a broken program prints as well.
+fn warn_of_startup_output(experiment: &mut Experiment, servers: &[NodeName]) -> Result<(), RunError> {
+    for server in servers {
+        if experiment.cluster.console_output(*server)?.is_some_and(|output| !output.has_only_startup_output()) {
+            return Ok(());
+        }
+    }
+    let message = "`expect outputs equal` compared only what the servers printed when they started; first make them \
+                   print their state, as with `all: COMMAND`";
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
 }
 
 /// Compares what servers have printed, and names the first line in which one differs from the first server.

@@ -4,7 +4,7 @@
 //! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Exhibit, Problem};
 use splitbrain_core::wire::assertion::without_sdk_banner;
@@ -16,7 +16,7 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
-use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
+use crate::experiment::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_state};
 use crate::experiment::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement};
 use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, check_output};
 use crate::experiment::commands::operations::{
@@ -27,7 +27,9 @@ use crate::experiment::execution::{advance_or_idle, execute, handle_node_exits, 
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{Eligible, resolve_roles, resolve_targets};
-use crate::experiment::state::{CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment};
+use crate::experiment::state::{
+    Cause, CheckOutcome, CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment, Settings, Violation,
+};
 
 /// The forms of a condition, each with its meaning.
 pub const CONDITIONS: [(&str, &str); 14] = [
@@ -94,7 +96,12 @@ impl Command for Expect {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        expect(experiment, statement, self)
+        let outcome = expect(experiment, statement, self)?;
+        experiment.conclude("expect", outcome)
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.compares_outputs |= matches!(self.that.claim, Claim::OutputsEqual(_));
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -178,7 +185,12 @@ impl Command for MustFail {
         // Taken even after an error, because later commands need not fail.
         let expected = experiment.reports.expected_failure.take().expect("set above");
         result?;
-        if expected.has_failed { Ok(()) } else { experiment.report_finding(&describe_success(command, expected)) }
+        let outcome = if expected.has_failed {
+            CheckOutcome::held_for(1, "failed command")
+        } else {
+            describe_success(command, expected).into()
+        };
+        experiment.conclude("!", outcome)
     }
 }
 
@@ -207,34 +219,41 @@ impl Command for MustSucceed {
         let command = statement.nested();
         // Forgets the failures of earlier commands.
         experiment.reports.has_failed = false;
+        let earlier_results = experiment.reports.checks.results();
         execute(experiment, command)?;
         handle_node_exits(experiment)?;
         if std::mem::take(&mut experiment.reports.has_failed) {
-            experiment.report_finding(&CommandFailure::DidNotSucceed(quoted(&command.canonical())))?;
+            return experiment.conclude("must", CommandFailure::DidNotSucceed(quoted(&command.canonical())).into());
         }
-        Ok(())
+        // A command such as `exec` is a check itself, and must not count twice.
+        if experiment.reports.checks.results() > earlier_results {
+            return Ok(());
+        }
+        experiment.conclude("must", CheckOutcome::held_for(1, "successful command"))
     }
 }
 
 /// Checks a claim now, or repeatedly until the time `within` is over. If it fails, the finding begins with `message`.
-fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) -> Result<(), RunError> {
+fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) -> Result<CheckOutcome, RunError> {
     let Expect { that: expectation, time: within, interval, message } = command;
     let Expectation { sense, claim, .. } = expectation;
     if let Some(name) = empty_name(experiment, claim) {
-        let message = format!("`expect` checks nothing, because `{name}` names no server");
-        return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+        return Ok(CheckOutcome::no_evidence(format!("`expect` checks nothing, because `{name}` names no server")));
     }
     let interval = interval.unwrap_or(limits::EXPECTED_GET_AGAIN);
     let wanted = *sense == ClaimSense::Holds;
     let deadline = within.map(|within| experiment.cluster.now() + within);
     let mut paused = None;
+    let examined_nodes;
     let result = match claim {
         Claim::Get { client, key, value } => {
+            examined_nodes = 1;
             await_value(experiment, client.name, key, value, wanted, deadline, interval)?
         }
         Claim::Exec { nodes, command: (_, words), wanted: output } => {
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::is_alive)?;
             paused = first_paused(experiment, &nodes);
+            examined_nodes = nodes.len();
             await_outputs(experiment, &nodes, words, output, wanted, deadline, interval)?
         }
         Claim::Output(nodes, output) => {
@@ -242,6 +261,7 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
             let is_eligible: Eligible = if wanted { SimulatedCluster::runs_program } else { |_, _| true };
             let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
             paused = first_paused(experiment, &nodes);
+            examined_nodes = nodes.len();
             check_output(experiment, &nodes, output, *sense, deadline)?
         }
         Claim::OutputsEqual(targets) => {
@@ -250,10 +270,12 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
                 servers = experiment.servers();
                 servers.retain(|server| experiment.cluster.runs_program(*server));
             }
+            examined_nodes = servers.len();
             check_equal_outputs(experiment, &servers, *sense, deadline)?
         }
         Claim::Exit(nodes) => {
             let nodes = resolve_targets(experiment, statement, nodes, |_, _| true)?;
+            examined_nodes = nodes.len();
             check_exit(experiment, &nodes, *sense, deadline)?
         }
         claim => {
@@ -263,8 +285,9 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
                 if let (Claim::Answered(name), ClaimSense::HoldsNot) = (claim, sense) {
                     experiment.operations.expected_unanswered.insert(name.clone());
                 }
-                return Ok(());
+                return describe_held_claim(experiment, claim, servers.as_deref());
             }
+            examined_nodes = servers.as_ref().map_or(experiment.servers.len(), Vec::len);
             if !matches!(claim, Claim::Alive(_)) {
                 paused = first_paused(experiment, servers.as_deref().unwrap_or_default());
             }
@@ -273,7 +296,7 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         }
     };
     if result.holds == Some(wanted) {
-        return Ok(());
+        return Ok(CheckOutcome::held_for(examined_nodes, "node"));
     }
     // An exit is the more likely cause, so it comes first.
     report_held_exits(experiment)?;
@@ -281,14 +304,14 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         && !experiment.cluster.has_crashed_early()
     {
         let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
-        return experiment.report_gap(Gap::new(kind, Impact::Undecided, message));
+        return Ok(CheckOutcome::Undecided(Cause::new(kind, message)));
     }
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let (expected, found) = (format!("{expectation}{within}"), result.found);
     let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     if experiment.cluster.has_crashed_early() {
-        return experiment.report_finding(&failure);
+        return Ok(failure.into());
     }
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
     let has_elections = claim.is_about_leaders() && experiment.settings.leader_command.is_none();
@@ -298,7 +321,34 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         None => String::new(),
     };
     let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
-    experiment.report_problem(Problem { exhibit, ..problem })
+    Ok(CheckOutcome::Violated(Violation::Problem(Box::new(Problem { exhibit, ..problem }))))
+}
+
+/// Returns the result of a claim about state that has the wanted value. `named` are the servers that it names.
+fn describe_held_claim(
+    experiment: &mut Experiment,
+    claim: &Claim,
+    named: Option<&[NodeName]>,
+) -> Result<CheckOutcome, RunError> {
+    if matches!(claim, Claim::Answered(_)) {
+        return Ok(CheckOutcome::held_for(1, "operation"));
+    }
+    if claim.is_about_leaders() {
+        return Ok(CheckOutcome::held_for(experiment.servers.len(), "server"));
+    }
+    let servers = servers_of(experiment, named);
+    if let [only] = servers[..]
+        && matches!(claim, Claim::StoresEqual(_) | Claim::ChainsEqual(_))
+    {
+        let reason = format!("`expect` compared {only} with no other server");
+        // A script may be meant for clusters of any size.
+        if experiment.servers.len() > 1 {
+            experiment
+                .report_gap(Gap::warning(GapKind::NoEvidence, format!("{reason}; it needs two running servers")))?;
+        }
+        return Ok(CheckOutcome::NotApplicable(reason));
+    }
+    Ok(CheckOutcome::held_for(servers.len(), "server"))
 }
 
 fn first_paused(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, Span, beginning, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
@@ -12,10 +11,10 @@ use splitbrain_script::{
 };
 
 use crate::cluster::RunError;
-use crate::experiment::command::{Command, CommandFacts, Statement};
+use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::advance_or_idle;
 use crate::experiment::roles::resolve_targets;
-use crate::experiment::state::{EachServes, Experiment, FailureReport, MissingService, Pace, ServiceGoal};
+use crate::experiment::state::{CheckOutcome, EachServes, Experiment, MissingService, Pace, ServiceGoal, Violation};
 
 /// The limit of `probe`, unless the script sets another.
 const PROBE_LIMIT: Span = Span::seconds(60);
@@ -52,10 +51,11 @@ impl Command for SetLoad {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
         let servers = servers.transpose()?;
-        if can_address(experiment, servers.as_deref())? {
-            let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
-            experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
+        if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
+            return experiment.conclude("load", outcome);
         }
+        let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
+        experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
         Ok(())
     }
 
@@ -65,22 +65,17 @@ impl Command for SetLoad {
     }
 }
 
-/// Returns whether a workload runs, and has clients of the servers that `of` selects. Reports why not.
-fn can_address(experiment: &mut Experiment, servers: Option<&[NodeName]>) -> Result<bool, RunError> {
+/// Returns why no requests can be sent, unless a workload runs and has clients of the servers that `of` selects.
+fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<CheckOutcome> {
     let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
-        experiment.report_finding(&CommandFailure::NoRunningWorkload)?;
-        return Ok(false);
+        return Some(CommandFailure::NoRunningWorkload.into());
     };
-    let Some(servers) = servers else { return Ok(true) };
-    if let Some(other) = servers.iter().find(|server| !addressed.contains(server)) {
-        experiment.report_finding(&CommandFailure::NotInWorkload(*other))?;
-        return Ok(false);
-    }
+    let servers = servers?;
     if servers.is_empty() {
-        let message = "`of` selects no server; name other servers";
-        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+        return Some(CheckOutcome::no_evidence("`of` selects no server; name other servers"));
     }
-    Ok(!servers.is_empty())
+    let other = servers.iter().find(|server| !addressed.contains(server))?;
+    Some(CommandFailure::NotInWorkload(*other).into())
 }
 
 /// Slow disks do not count, because a search does not know its later lines.
@@ -125,23 +120,27 @@ impl Command for ProbeService {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
         let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
-        if !can_address(experiment, goal.servers.as_deref())? {
-            return Ok(());
+        if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {
+            return experiment.conclude("probe", outcome);
         }
         let limit = self.time.unwrap_or(PROBE_LIMIT);
-        match await_service(experiment, &goal, limit)? {
-            Some(missing) => report_outage(experiment, &goal, missing, limit),
+        let earlier_requests = count_ended(experiment);
+        let outcome = match await_service(experiment, &goal, limit)? {
+            Some(missing) => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
             None => {
                 experiment.reports.passed_checks.insert("liveness");
-                Ok(())
+                // The end of the workload decides whether the responses were right.
+                CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
             }
-        }
+        };
+        experiment.conclude("probe", outcome)
     }
+}
 
-    fn facts(&self) -> CommandFacts<'_> {
-        // The end of the workload decides whether the responses were evidence.
-        CommandFacts { may_lack_evidence: true, ..CommandFacts::default() }
-    }
+/// Returns how many requests of the running workload have ended.
+fn count_ended(experiment: &Experiment) -> usize {
+    let calls = experiment.workloads.running.iter().flat_map(|run| &run.operations);
+    calls.filter(|call| call.ended.is_some()).count()
 }
 
 /// Sends requests of the running workload until a goal is met. Returns what is missing when `limit` has passed.
@@ -190,13 +189,8 @@ pub fn await_service(
     }
 }
 
-/// Reports an outage, with the last error and the last log lines of each server that is to blame.
-fn report_outage(
-    experiment: &mut Experiment,
-    goal: &ServiceGoal,
-    missing: MissingService,
-    limit: Span,
-) -> Result<(), RunError> {
+/// Describes an outage, with the last error and the last log lines of each server that is to blame.
+fn describe_outage(experiment: &mut Experiment, goal: &ServiceGoal, missing: MissingService, limit: Span) -> Violation {
     const LOG_LINES: usize = 3;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
     let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
@@ -225,8 +219,7 @@ fn report_outage(
         }
         events.extend(run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event));
     }
-    let problems = &[Problem::of(events, text.clone())];
+    let problems = vec![Problem::of(events, text.clone())];
     let frozen = format!("no service: {missing} within {limit}");
-    let report = FailureReport { check: "probe", kind: FailureKind::Command, text: text + &evidence, frozen, problems };
-    experiment.report(report, None)
+    Violation::Property { kind: FailureKind::Command, text: text + &evidence, frozen, problems }
 }

@@ -18,7 +18,7 @@ use crate::experiment::placeholders::misspelt;
 use crate::experiment::printing::print_lines;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{
-    BufferedOutput, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
+    BufferedOutput, CheckOutcome, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
 };
 
 /// The remedy for a command that prints too much.
@@ -109,11 +109,10 @@ pub fn report_failure(
     started: &StartedCommands,
     ended: &EndedCommand,
 ) -> Result<(), RunError> {
-    // The command is checked at its end, which may be long after the line that has started it.
-    experiment.reports.judgments += u64::from(!started.is_load);
     let (command, output) = (quoted(&started.command), ended.output.clone());
     let failure = match ended.end {
-        CommandEnd::Exited(0) => return Ok(()),
+        CommandEnd::Exited(0) if started.is_load => return Ok(()),
+        CommandEnd::Exited(0) => return experiment.conclude("exec", CheckOutcome::held_for(1, "exit code")),
         CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&output)),
         CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&output)),
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
@@ -124,12 +123,18 @@ pub fn report_failure(
         let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
         experiment.report_gap(not_found(&started.command, impact))?;
     }
-    if is_excused { experiment.fail_as_expected(&failure.frozen()) } else { experiment.report_finding(&failure) }
+    if is_excused {
+        experiment.fail_as_expected(&failure.frozen())
+    } else {
+        experiment.conclude("exec", failure.into())
+    }
 }
 
 fn not_found(command: &str, impact: Impact) -> Gap {
-    let message =
-        format!("`{}` failed only because a program could not be started; check its name and path", quoted(command));
+    let message = format!(
+        "`{}` failed only because a program or script could not be started; check its name, path and imports",
+        quoted(command)
+    );
     Gap::new(GapKind::NoEvidence, impact, message)
 }
 
@@ -286,6 +291,10 @@ pub fn start_at(
         if experiment.fault_periods.is_open && experiment.fault_periods.have_faults {
             experiment.fail_as_expected(&failure.frozen())?;
         } else {
+            if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
+                let message = format!("the command did not run, because {node} is dead; run it on a live node");
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            }
             experiment.report_finding(&failure)?;
         }
         return Ok(None);

@@ -261,6 +261,11 @@ impl Command for RunProgram {
             );
             experiment.report_gap(Gap::warning(GapKind::Other, message))?;
         }
+        if self.agreement.is_some() && spec.network.is_some() {
+            let message = "`agreement` has no effect on a program with a `network`; remove it, and check consistency \
+                           with `workload lin-kv`";
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+        }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();
         Ok(())

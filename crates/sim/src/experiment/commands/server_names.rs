@@ -5,9 +5,9 @@ use std::rc::Rc;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_script::{CommandInfo, NewServerName, ServersToName, arguments};
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::RunError;
 use crate::experiment::command::{Command, CommandFacts, Statement};
-use crate::experiment::roles::resolve_targets;
+use crate::experiment::roles::resolve_name;
 use crate::experiment::state::Experiment;
 
 arguments! {
@@ -32,7 +32,7 @@ impl Command for Let {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let servers = resolve_targets(experiment, statement, &self.servers, SimulatedCluster::runs_program)?;
+        let servers = resolve_name(experiment, statement, &self.name, &self.servers)?;
         if servers.is_empty() {
             let message = format!("`{}` names no server, so the commands that use it test nothing", self.name);
             experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;

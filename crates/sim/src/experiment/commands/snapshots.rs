@@ -100,8 +100,7 @@ impl Command for Snapshot {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        let facts =
-            CommandFacts { may_lack_evidence: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
+        let facts = CommandFacts { is_decided_later: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
         if self.command.is_none() {
             return facts;
         }

@@ -20,7 +20,7 @@ use splitbrain_script::{CommandInfo, Phase, arguments};
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::execution::{advance, run_triggered_commands, settle, wait};
-use crate::experiment::state::Experiment;
+use crate::experiment::state::{CheckOutcome, Experiment};
 
 arguments! {
     /// `stabilize`
@@ -48,28 +48,46 @@ impl Command for Stabilize {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let limit = limits::stabilize_limit(experiment.settings.largest_delay());
         let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
-        if let Some(difference) = difference {
-            let mut servers = components.iter().flat_map(Component::servers);
-            let lacks_digest = experiment.settings.has_own_machine()
-                && servers.any(|server| experiment.cluster.digest(server).is_none());
-            experiment.report_finding(&if lacks_digest {
-                CommandFailure::NotConvergedWithoutDigest(limit, difference)
-            } else {
-                CommandFailure::NotConverged(limit, difference)
-            })?;
-        } else if components.is_empty() {
+        let outcome = match difference {
+            Some(difference) => describe_failure(experiment, &components, limit, difference).into(),
+            None => describe_agreement(experiment, &components),
+        };
+        if components.is_empty() && matches!(outcome, CheckOutcome::NotApplicable(_)) {
             // Not an event, so that the transcripts of such scripts stay as they are.
-            experiment.report_gap(Gap::warning(
-                GapKind::NoEvidence,
-                "`stabilize` had nothing to compare: no server is running",
-            ))?;
+            let message = "`stabilize` had nothing to compare: no server is running";
+            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
         }
+        experiment.conclude("stabilize", outcome)?;
         end_rounds(experiment, &components)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
+}
+
+fn describe_failure(
+    experiment: &Experiment,
+    components: &[Component],
+    limit: Span,
+    difference: Disagreement,
+) -> CommandFailure {
+    let mut servers = components.iter().flat_map(Component::servers);
+    if experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none()) {
+        CommandFailure::NotConvergedWithoutDigest(limit, difference)
+    } else {
+        CommandFailure::NotConverged(limit, difference)
+    }
+}
+
+/// Returns the result for components that agree. Under gossip, a server alone has been compared with nothing.
+fn describe_agreement(experiment: &Experiment, components: &[Component]) -> CheckOutcome {
+    let sizes = components.iter().map(|component| component.servers.len());
+    let compared: usize = sizes.filter(|size| *size > 1 || experiment.consistency() == Consistency::Consensus).sum();
+    if compared == 0 {
+        return CheckOutcome::NotApplicable("no two running servers are connected".to_owned());
+    }
+    CheckOutcome::held_for(compared, "server")
 }
 
 /// The shortest time between the starts of two rounds.

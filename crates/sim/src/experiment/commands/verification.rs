@@ -2,6 +2,7 @@
 //!
 //! To add a check, add a row to [`CHECKS`], and a function that checks the run to one of the files beside this one.
 
+mod all;
 mod answers;
 mod availability;
 mod chains;
@@ -11,18 +12,15 @@ mod recovery;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
-use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::base::Verdict;
 use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
-use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::cluster::{RunError, ServerProgram};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::state::{Evidence, Experiment, FailureReport, Settings};
-
-pub use recovery::has_late_messages;
+use crate::experiment::state::{Cause, CheckOutcome, Evidence, Experiment, Settings, Violation};
 
 /// A property that a run must have.
 #[derive(Clone, Copy, Debug)]
@@ -34,45 +32,42 @@ pub struct RunCheck {
     is_promised: fn(&ServerProgram) -> bool,
     /// Whether damaged disks can be the cause of a violation.
     needs_disks: bool,
-    judge: fn(&mut Experiment, &Evidence) -> Result<RunVerdict, RunError>,
+    judge: fn(&mut Experiment, &Evidence) -> Result<Judgment, RunError>,
 }
 
-/// The result of a check, with the evidence in words.
-struct RunVerdict {
-    /// `None` if nothing has happened that could be checked.
-    verdict: Option<Verdict>,
+/// The result of the check of a property.
+type Judgment = CheckOutcome<PropertyViolation>;
+
+/// The evidence that a property is violated.
+struct PropertyViolation {
     text: String,
     /// The violations that the text describes, as far as they name calls.
     problems: Vec<Problem>,
     /// The kind of the violation, if the check tells kinds apart.
     kind: Option<FailureKind>,
+    /// Whether the violation was complete before any disk was damaged.
+    precedes_damage: bool,
 }
 
-impl RunVerdict {
-    fn holds(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Passed), ..Self::nothing(text) }
-    }
-
-    fn violated(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Failed), ..Self::nothing(text) }
+impl PropertyViolation {
+    fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), problems: Vec::new(), kind: None, precedes_damage: false }
     }
 
     /// Returns a violation of one line. `kind` makes its kind from that line.
-    fn violated_as(text: String, kind: impl FnOnce(String) -> FailureKind) -> Self {
-        Self { kind: Some(kind(first_line(&text))), ..Self::violated(text) }
+    fn of_kind(text: String, kind: impl FnOnce(String) -> FailureKind) -> Self {
+        Self { kind: Some(kind(first_line(&text))), ..Self::new(text) }
     }
 
-    fn violated_by(problem: Problem) -> Self {
-        Self { verdict: Some(Verdict::Failed), text: problem.text.clone(), problems: vec![problem], kind: None }
+    fn of_problem(problem: Problem) -> Self {
+        let text = problem.text.clone();
+        Self { problems: vec![problem], ..Self::new(text) }
     }
+}
 
-    fn undecided(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Undecided), ..Self::nothing(text) }
-    }
-
-    /// Returns a result without a verdict. `why` says why nothing could be checked.
-    fn nothing(why: impl Into<String>) -> Self {
-        Self { verdict: None, text: why.into(), problems: Vec::new(), kind: None }
+impl From<PropertyViolation> for Judgment {
+    fn from(violation: PropertyViolation) -> Self {
+        Self::Violated(violation)
     }
 }
 
@@ -158,7 +153,7 @@ const CHECKS: [RunCheck; 10] = [
         judge: recovery::judge_convergence,
     },
     RunCheck {
-        name: "progress",
+        name: recovery::PROGRESS,
         summary: "once all faults are cleared and all servers run, each client completes a new write and a new read",
         is_promised: by_consensus,
         needs_disks: true,
@@ -227,25 +222,11 @@ impl Command for Verify {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
         let Some(evidence) = experiment.evidence.clone() else {
             let text = "no history was recorded, because the script did not contain `verify` when the run started";
-            return tell(experiment, "verify", &RunVerdict::undecided(text));
+            return conclude(experiment, "verify", Judgment::inconclusive(text));
         };
         match self.check {
-            WantedChecks::One(check) => {
-                let mut judged = check.judge(experiment, &evidence)?;
-                let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
-                if judged.verdict == Some(Verdict::Passed)
-                    && rests_on_reads
-                    && has_only_failed_reads(&evidence.operations())
-                {
-                    let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
-                    experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
-                }
-                if judged.verdict == Some(Verdict::Passed) {
-                    judged.text.push_str(&format!("; the run had {}", evidence.notes().exercised()));
-                }
-                tell(experiment, check.name, &judged)
-            }
-            WantedChecks::All => judge_promises(experiment, &evidence),
+            WantedChecks::One(check) => verify_one(experiment, &evidence, check),
+            WantedChecks::All => all::verify_all(experiment, &evidence),
         }
     }
 
@@ -254,76 +235,48 @@ impl Command for Verify {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, may_lack_evidence: true, ..CommandFacts::default() }
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
+}
+
+fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {
+    let judgment = match check.judge(experiment, evidence)? {
+        Judgment::Held(examined) => {
+            let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
+            if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
+                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
+                experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+            }
+            let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
+            Judgment::Held(examined).described_as(description)
+        }
+        // The script has asked for this very check, so it cannot pass without it.
+        Judgment::NotApplicable(reason) => Judgment::no_evidence(reason),
+        other @ (Judgment::Violated(_) | Judgment::Undecided(_)) => other,
+    };
+    conclude(experiment, check.name, judgment)
 }
 
 impl RunCheck {
     /// Executes the check. A violation becomes undecided if the script has damaged disks, and these can be its cause.
-    fn judge(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
-        let judged = (self.judge)(experiment, evidence)?;
-        if judged.verdict == Some(Verdict::Passed) {
-            experiment.reports.passed_checks.insert(self.name);
-            experiment.reports.judgments += u64::from(self.name != MESSAGES);
-        }
-        if judged.verdict != Some(Verdict::Failed) || !self.needs_disks || !experiment.has_lost_disks() {
-            return Ok(judged);
-        }
-        let (first, rest) = judged.text.split_once('\n').unwrap_or((&judged.text, ""));
-        let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
-        Ok(RunVerdict::undecided(text.trim_end().to_owned()))
-    }
-}
-
-/// Executes the checks of all properties that the servers promise. Checks without evidence are left out.
-fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
-    let program = experiment.settings.server_program.clone();
-    let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);
-    // This is noted before `progress` adds operations of its own.
-    let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
-    let mut skipped = Vec::new();
-    let promises = experiment.settings.promises.clone();
-    let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
-    for check in CHECKS.iter().filter(is_promised) {
-        let judged = check.judge(experiment, evidence)?;
-        if let Some(verdict) = judged.verdict {
-            tell(experiment, check.name, &judged)?;
-            verdicts.push(verdict);
-        } else {
-            skipped.push(format!("`{}`", check.name));
-        }
-    }
-    // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
-    let wants_more = promises.get(MESSAGES) != Some(&true) && CHECKS.iter().filter(is_promised).count() > 1;
-    let lacks_evidence = wants_more && experiment.reports.judgments == judgments && has_only_failures(evidence);
-    match verdicts.iter().max() {
-        Some(Verdict::Passed) if lacks_evidence => {
-            tell(experiment, ALL, &RunVerdict::nothing("no operation succeeded, so only the network was checked"))?;
-        }
-        None => tell(experiment, ALL, &RunVerdict::nothing("nothing happened that could be checked"))?,
-        Some(Verdict::Passed) => {
-            let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
-            tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
-            if had_no_success && !skipped.is_empty() {
-                let skipped = skipped.join(", ");
-                // Not an event, so that the transcripts of such scripts stay as they are.
-                let text = format!("all: no operation in the script succeeded, so `verify` skipped {skipped}");
-                experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;
+    fn judge(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+        experiment.has_triggered_fault = false;
+        let judgment = (self.judge)(experiment, evidence)?;
+        match &judgment {
+            Judgment::Held(_) => {
+                experiment.reports.passed_checks.insert(self.name);
             }
+            Judgment::Violated(violation) => {
+                if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {
+                    let (first, rest) = violation.text.split_once('\n').unwrap_or((&violation.text, ""));
+                    let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
+                    return Ok(Judgment::inconclusive(text.trim_end()));
+                }
+            }
+            Judgment::Undecided(_) | Judgment::NotApplicable(_) => {}
         }
-        // The checks that did not pass were reported one by one.
-        Some(_) => {}
+        Ok(judgment)
     }
-    if program.has_unknown_agreement() {
-        experiment.warn(&RunWarning::AgreementUnknown)?;
-    }
-    Ok(())
-}
-
-/// Returns whether clients have invoked operations, and none of them has shown anything about a key.
-fn has_only_failures(evidence: &Evidence) -> bool {
-    let operations = evidence.operations();
-    !operations.is_empty() && operations.iter().all(|call| call.succeeded().is_none() && !call.is_mismatch())
 }
 
 /// Returns the message of a violation. A `reason` that lists its problems begins with a line that counts what was
@@ -337,29 +290,35 @@ fn violation_in_words(name: &str, reason: &str, problems: &[Problem]) -> String 
     text.replace('\n', "\n  ")
 }
 
-/// Reports the verdict of a check: prints a success, reports a violation as a finding, and warns of any other verdict.
-fn tell(
-    experiment: &mut Experiment,
-    name: &str,
-    RunVerdict { verdict, text: reason, problems, kind }: &RunVerdict,
-) -> Result<(), RunError> {
-    let has_evidence = verdict.is_some();
-    // Without evidence the verdict is `undecided`.
-    let verdict = verdict.unwrap_or(Verdict::Undecided);
-    let text = format!("{name}: {}: {}", verdict_word(verdict), reason.replace('\n', "\n  "));
-    match verdict {
-        Verdict::Passed => experiment.print(&text),
-        Verdict::Failed => {
-            let kind = kind.clone().unwrap_or_else(|| FailureKind::Violation { reason: first_line(reason) });
-            let text = violation_in_words(name, reason, problems);
-            experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems }, None)
+/// Returns the line that states the verdict of a check. Transcripts contain it.
+fn verdict_line(name: &str, verdict: Verdict, text: &str) -> String {
+    format!("{name}: {}: {}", verdict_word(verdict), text.replace('\n', "\n  "))
+}
+
+/// Returns the cause of an undecided check as the transcript shows it.
+fn cause_in_transcript(name: &str, cause: &Cause) -> Cause {
+    let remedy = if cause.kind == GapKind::NoEvidence {
+        "put the check after operations that succeed, on servers to which it applies"
+    } else {
+        REMEDIES
+    };
+    Cause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).in_transcript(remedy)
+}
+
+/// Puts the result of a check into words, prints it if the check held, and passes it on.
+fn conclude(experiment: &mut Experiment, name: &str, judgment: Judgment) -> Result<(), RunError> {
+    let outcome = match judgment {
+        Judgment::Held(examined) => {
+            experiment.print(&verdict_line(name, Verdict::Passed, examined.description()))?;
+            CheckOutcome::Held(examined)
         }
-        _ if has_evidence => {
-            experiment.warn_with_details(&RunWarning::Undecided(GapKind::Inconclusive, text), REMEDIES)
+        Judgment::Violated(PropertyViolation { text, problems, kind, .. }) => {
+            let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
+            let text = violation_in_words(name, &text, &problems);
+            CheckOutcome::Violated(Violation::Property { kind, text, frozen: name.to_owned(), problems })
         }
-        _ => {
-            let remedy = "put the check after operations that succeed, on servers to which it applies";
-            experiment.warn_with_details(&RunWarning::Undecided(GapKind::NoEvidence, text), remedy)
-        }
-    }
+        Judgment::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
+        Judgment::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),
+    };
+    experiment.conclude(name, outcome)
 }

@@ -8,7 +8,6 @@ use splitbrain_checker::workload::{
     what_never_succeeded, workload_of_request,
 };
 use splitbrain_core::base::{NodeName, Span, Time, beginning, counted, limits};
-use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
 use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
@@ -20,12 +19,14 @@ use splitbrain_script::{
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::commands::verification::has_late_messages;
+use crate::experiment::excuses::{
+    Attempts, Excuse, has_distorted_timers, has_late_messages, has_wrong_time, link_excuse,
+};
 use crate::experiment::execution::{advance, advance_or_idle, wait};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{
-    Evidence, Experiment, FailureReport, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, WorkloadClient,
-    WorkloadRun,
+    Cause, CheckOutcome, Evidence, Experiment, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, Violation,
+    WorkloadClient, WorkloadRun,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -228,7 +229,7 @@ impl Command for BeginWorkload {
         CommandFacts {
             limited_to: self.servers.as_deref(),
             workload_time: Some(self.time.unwrap_or(TIME)),
-            may_lack_evidence: true,
+            is_decided_later: true,
             needs: NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters },
             ..CommandFacts::default()
         }
@@ -398,7 +399,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.problems.insert(0, Problem::from(text).identified_as(frozen));
     }
     // An adapter that has never had an answer for us may be broken itself, so it proves nothing about the servers.
-    let is_silence_unproven = are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+    let is_silence_unproven = are_adapters_hindered(experiment, &run.client_nodes)
         || run.clients.iter().any(|client| has_lost_access(experiment, &run, client.server))
         || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown);
     if is_silence_unproven {
@@ -406,11 +407,11 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     // The reasons that follow only say that too few requests succeeded.
     let is_inconclusive = !report.unknown.is_empty();
-    let is_excused = |server: &NodeName| {
-        is_silence_unproven
-            || is_hindered(experiment, &*run.workload, *server)
-            || damaged_disk(experiment, &*run.workload, *server).is_some()
+    let excuse_of = |server: NodeName| {
+        let damaged = || damaged_disk(experiment, &*run.workload, server).map(Excuse::DamagedDisk);
+        hindrance(experiment, &run, server).or_else(damaged)
     };
+    let is_excused = |server: &NodeName| is_silence_unproven || excuse_of(*server).is_some();
     if report.problems.is_empty() {
         let never = what_never_succeeded(&run.operations);
         let are_excused = run.clients.iter().all(|client| is_excused(&client.server));
@@ -421,10 +422,13 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
             report.problems.extend(never.problems);
         }
     }
+    let mut silence_gaps = Vec::new();
     if report.problems.is_empty() {
-        let silent = run.silent_servers().into_iter();
-        let silent = silent.filter(|server| !is_excused(server));
-        report.problems.extend(silent.map(|server| {
+        let (excused, silent): (Vec<_>, Vec<_>) = run.silent_servers().into_iter().partition(is_excused);
+        // Nobody expects a response from a dead or paused server.
+        let running = excused.into_iter().filter(|server| experiment.cluster.is_running(*server));
+        silence_gaps.extend(running.map(|server| excused_silence(server, excuse_of(server))));
+        report.problems.extend(silent.into_iter().map(|server| {
             let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
             let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
             let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
@@ -448,6 +452,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
     }
     let is_idle = run.operations.iter().all(|call| call.is_last);
+    let responses = count_responses(&run.operations);
     experiment.workloads.other_calls.append(&mut run.operations);
     let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
         (false, _) => "not valid",
@@ -464,16 +469,22 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.warn(warning)?;
     }
     if !report.problems.is_empty() {
-        report_problems(experiment, name, &report.problems)?;
+        experiment.conclude(name, describe_problems(name, report.problems))?;
     } else if !report.unknown.is_empty() {
         let (kind, remedy) =
             if is_inconclusive { (GapKind::Inconclusive, REMEDIES) } else { (GapKind::NoEvidence, MORE_SUCCESSES) };
-        for (index, reason) in report.unknown.into_iter().enumerate() {
-            experiment.warn_with_details(&RunWarning::Undecided(kind, reason), if index == 0 { remedy } else { "" })?;
+        let first = report.unknown.remove(0);
+        experiment.conclude(name, CheckOutcome::Undecided(Cause::new(kind, first).in_transcript(remedy)))?;
+        for reason in report.unknown {
+            experiment.warn(&RunWarning::Undecided(kind, reason))?;
         }
     } else {
         experiment.reports.passed_checks.insert(name);
-        experiment.reports.judgments += u64::from(writes == WriteEvidence::Acknowledged);
+        let held = CheckOutcome::held_for(responses, "response");
+        experiment.conclude(name, if writes == WriteEvidence::Acknowledged { held } else { held.insufficient() })?;
+        for gap in silence_gaps {
+            experiment.report_gap(gap)?;
+        }
         if is_idle || writes == WriteEvidence::NoneRequested {
             let what = if is_idle { "sent only its final requests" } else { "sent no write that could succeed" };
             // Not an event, so that transcripts do not depend on it.
@@ -494,7 +505,7 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     run.workload.note_others(&others);
     let (name, problems) = (run.kind.name, run.workload.check(&run.operations).problems);
     if !problems.is_empty() {
-        return report_problems(experiment, name, &problems);
+        return experiment.conclude(name, describe_problems(name, problems));
     }
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
@@ -504,9 +515,24 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
         && what_never_succeeded(&run.operations).is_empty()
         && !has_only_failed_reads(&run.operations)
     {
-        experiment.reports.judgments += 1;
+        let responses = count_responses(&run.operations);
+        experiment.conclude(name, CheckOutcome::held_for(responses, "response"))?;
     }
     Ok(())
+}
+
+fn count_responses(calls: &[Call]) -> usize {
+    calls.iter().filter(|call| call.outcome != CallOutcome::Unknown).count()
+}
+
+/// Returns the gap for a running server that has stopped responding. Without an `excuse`, its adapter may be the cause.
+fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Gap {
+    let cause = excuse.map_or_else(|| "its adapter may not have reached it".to_owned(), |excuse| excuse.to_string());
+    let message = format!(
+        "{server} did not respond to the last requests of the workload, which is inconclusive because {cause}; \
+         {REMEDIES}"
+    );
+    Gap::warning(GapKind::Inconclusive, message)
 }
 
 /// Returns the calls that are not those of the running workload.
@@ -516,35 +542,34 @@ fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
     others
 }
 
-/// Returns whether something that the script has left in force may keep a server from answering this workload.
-fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeName) -> bool {
-    let cluster = &experiment.cluster;
-    let is_disturbed = |server: NodeName| !cluster.is_running(server) || cluster.has_pending_fault(server);
-    if is_disturbed(server) || workload.is_answered_alone() {
-        return is_disturbed(server);
+/// Returns something that the script has left in force, and that may keep a server from answering this workload.
+fn hindrance(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Option<Excuse> {
+    let disturbance = |server: NodeName| {
+        if !experiment.cluster.is_running(server) {
+            Some(Excuse::NotRunning(server))
+        } else if has_distorted_timers(experiment, server, run.until) || has_wrong_time(experiment, server) {
+            Some(Excuse::Clock(server))
+        } else {
+            None
+        }
+    };
+    if let Some(excuse) = disturbance(server) {
+        return Some(excuse);
     }
-    // A server may wait for any other one. Delays explain no silence: the clients wait for at least ten of them.
-    experiment.servers.iter().any(|other| is_disturbed(*other))
-        || cluster
-            .link_states()
-            .iter()
-            .any(|((from, to), state)| from.is_server() && to.is_server() && state.faults.iter().any(stops_messages))
-        || has_late_messages(experiment)
+    if run.workload.is_answered_alone() {
+        return None;
+    }
+    // A server may wait for any other one.
+    let of_others = experiment.servers.iter().copied().find_map(disturbance);
+    of_others
+        .or_else(|| link_excuse(experiment, Attempts::One, |from, to| from.is_server() && to.is_server()))
+        .or_else(|| has_late_messages(experiment).then_some(Excuse::LateMessages))
 }
 
 /// Returns whether a fault may keep the adapters at these client nodes from answering.
-fn are_adapters_hindered(cluster: &SimulatedCluster, nodes: &[NodeName]) -> bool {
-    nodes.iter().any(|node| !cluster.is_running(*node))
-        || cluster.link_states().iter().any(|((from, to), state)| {
-            (nodes.contains(from) || nodes.contains(to)) && state.faults.iter().any(stops_messages)
-        })
-}
-
-fn stops_messages(rule: &FaultRule) -> bool {
-    matches!(
-        rule.fault,
-        LinkFault::Cut(_) | LinkFault::Filter(FilterAction::Drop | FilterAction::Hold) | LinkFault::Loss(_)
-    )
+fn are_adapters_hindered(experiment: &Experiment, nodes: &[NodeName]) -> bool {
+    nodes.iter().any(|node| !experiment.cluster.is_running(*node))
+        || link_excuse(experiment, Attempts::One, |from, to| nodes.contains(&from) || nodes.contains(&to)).is_some()
 }
 
 /// Returns a server whose damaged disk may keep `server` from answering this workload. No command undoes such damage.
@@ -557,8 +582,8 @@ fn damaged_disk(experiment: &Experiment, workload: &dyn Workload, server: NodeNa
 /// Returns what the script has done that may explain the violations of a workload.
 fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<Item = String> {
     let servers = || run.clients.iter().map(|client| client.server);
-    let has_faults = are_adapters_hindered(&experiment.cluster, &run.client_nodes)
-        || servers().any(|server| is_hindered(experiment, &*run.workload, server));
+    let has_faults = are_adapters_hindered(experiment, &run.client_nodes)
+        || servers().any(|server| hindrance(experiment, run, server).is_some());
     let faults = has_faults
         .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
@@ -577,12 +602,12 @@ fn counted_answers(count: u64) -> String {
     format!("{} {}", counted(count, "response"), if count == 1 { "was" } else { "were" })
 }
 
-/// Reports the finding of a workload, which has at least one problem.
-fn report_problems(experiment: &mut Experiment, name: &str, problems: &[Problem]) -> Result<(), RunError> {
+/// Returns the violation of a workload, which has at least one problem.
+fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
     // Frozen: the identifier of the finding is derived from these words.
     let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
-    let (kind, text) = (FailureKind::InvalidWorkload, in_lines(name, problems));
-    experiment.report(FailureReport { check: name, kind, text, frozen, problems }, None)
+    let text = in_lines(name, &problems);
+    CheckOutcome::Violated(Violation::Property { kind: FailureKind::InvalidWorkload, text, frozen, problems })
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
@@ -740,11 +765,13 @@ impl Command for Require {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         finish_workload(experiment)?;
         let Some(FinishedWorkload { name, figures }) = &experiment.workloads.finished else {
-            return experiment.report_finding(&CommandFailure::NoWorkload);
+            return experiment.conclude("require", CommandFailure::NoWorkload.into());
         };
         let found = figures.iter().find(|(name, _)| *name == self.figure.0).map(|(_, figure)| *figure);
         let finding = match found {
-            Some(figure) if (self.comparison.0)(&figure, &Figure(self.value)) => return Ok(()),
+            Some(figure) if (self.comparison.0)(&figure, &Figure(self.value)) => {
+                return experiment.conclude("require", CheckOutcome::held_for(1, "metric"));
+            }
             Some(figure) => {
                 let required = statement.canonical();
                 let expected = required.strip_prefix("require ").unwrap_or(&required).to_owned();
@@ -755,7 +782,7 @@ impl Command for Require {
                 CommandFailure::UnknownMetric(name, self.figure.0.to_string(), names)
             }
         };
-        experiment.report_finding(&finding)
+        experiment.conclude("require", finding.into())
     }
 
     fn facts(&self) -> CommandFacts<'_> {

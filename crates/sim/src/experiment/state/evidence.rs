@@ -72,6 +72,11 @@ impl Evidence {
         Rc::clone(calls)
     }
 
+    /// Returns the position of the last entry in the history.
+    pub fn position(&self) -> u64 {
+        self.log.borrow().last
+    }
+
     /// Returns the operations of clients that the script has joined.
     pub fn operations_of_joined_clients(&self) -> Vec<Call> {
         let log = self.log.borrow();

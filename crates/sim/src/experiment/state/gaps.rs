@@ -111,7 +111,7 @@ impl Experiment {
     /// Reports the pending gaps that a check has followed, at the end of a command.
     pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
         // Printed output counts as a check, because golden files are compared with it.
-        let checks = self.reports.judgments + self.reports.printed_outputs;
+        let checks = self.reports.checks.judgments() + self.reports.printed_outputs;
         self.gaps.earlier_checks = checks;
         let count = self.gaps.pending.partition_point(|(_, before)| *before < checks);
         self.report_pending_gaps(count, Impact::Undecided)

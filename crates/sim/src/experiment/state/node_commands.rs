@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::supervisor::{NOT_STARTED, SupervisorOrder};
-use splitbrain_logs::has_validity_error;
+use splitbrain_logs::{has_startup_error, has_validity_error};
 
 use crate::cluster::{CommandResult, ErrorStream, NodeCommand, RunError, SimulatedCluster};
 
@@ -53,14 +53,14 @@ pub struct EndedCommand {
 }
 
 impl EndedCommand {
-    /// Returns whether the launcher or a shell has not found the program, so that its failure says nothing.
+    /// Returns whether the launcher, a shell or an interpreter could not load the program, so that its failure says nothing.
     pub fn was_not_found(&self) -> bool {
         const NOT_FOUND_BY_SHELL: i32 = 127;
         match self.end {
             CommandEnd::Exited(0) | CommandEnd::TimedOut(_) | CommandEnd::NodeDied => false,
             // `command -v` exits with this code too, but prints nothing.
             CommandEnd::Exited(NOT_FOUND_BY_SHELL) => !self.output.is_empty(),
-            CommandEnd::Exited(_) => self.output.starts_with(NOT_STARTED),
+            CommandEnd::Exited(_) => self.output.starts_with(NOT_STARTED) || has_startup_error(&self.output),
         }
     }
 }

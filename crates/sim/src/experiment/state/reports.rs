@@ -8,7 +8,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
@@ -17,6 +16,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
 use crate::cluster::RunError;
+use crate::experiment::state::checks::CheckLog;
 use crate::experiment::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use crate::network::FaultId;
 
@@ -38,11 +38,9 @@ pub struct Reports {
     /// How many lines and snapshots commands have printed.
     pub printed_outputs: u64,
     pub findings: Vec<ScriptFinding>,
-    pub checks: CheckCounts,
+    pub checks: CheckLog,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     pub passed_checks: BTreeSet<&'static str>,
-    /// How often a check has passed with evidence about the servers. A search reports schedules without any.
-    pub judgments: u64,
     /// How many workloads were undecided only because no write was acknowledged.
     pub unacknowledged_workloads: u64,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
@@ -273,6 +271,19 @@ impl Experiment {
             _ => FailureKind::Command,
         };
         let (text, frozen) = (failure.to_string(), failure.frozen());
+        if self.is_explained_by_early_crash(failure) {
+            return self.fail_as_expected(&frozen);
+        }
+        let program = match failure {
+            CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
+            CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
+            _ => None,
+        };
+        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
+    }
+
+    /// Returns whether a server is down after a crash at a call, and that can cause this failure.
+    pub(super) fn is_explained_by_early_crash(&self, failure: &CommandFailure) -> bool {
         let is_never_excused = matches!(
             failure,
             CommandFailure::UnexpectedExit(..)
@@ -284,15 +295,7 @@ impl Experiment {
                 | CommandFailure::OutputsNotKnown(_)
                 | CommandFailure::FlipWithoutFile(_)
         );
-        if self.cluster.has_crashed_early() && !is_never_excused {
-            return self.fail_as_expected(&frozen);
-        }
-        let program = match failure {
-            CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
-            CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
-            _ => None,
-        };
-        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
+        self.cluster.has_crashed_early() && !is_never_excused
     }
 
     /// [Reports](Self::report_finding) a finding that consists of one problem.

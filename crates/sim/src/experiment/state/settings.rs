@@ -12,7 +12,7 @@ use crate::cluster::{CrashAtCall, ServerProgram};
 pub const DEFAULT_SEED: u64 = 1;
 
 /// How many message delays a default timeout allows for.
-const DELAYS_IN_A_TIMEOUT: u64 = 6;
+pub const DELAYS_IN_A_TIMEOUT: u64 = 6;
 
 /// The settings of a run. The command line takes precedence over the script.
 #[derive(Default)]
@@ -39,6 +39,8 @@ pub struct Settings {
     pub services: NamedServices,
     /// Whether a command will check the run, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
+    /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
+    pub compares_outputs: bool,
     /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
     pub promises: BTreeMap<&'static str, bool>,
     /// The option `timeout` of `cluster`.

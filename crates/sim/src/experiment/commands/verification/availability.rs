@@ -11,8 +11,9 @@ use splitbrain_core::trace::FailureKind;
 use splitbrain_protocols::Consistency;
 
 use crate::cluster::{RequestKinds, RunError};
-use crate::experiment::commands::verification::RunVerdict;
-use crate::experiment::commands::verification::recovery::{ask_clients, has_late_messages, limit_of_elections};
+use crate::experiment::commands::verification::recovery::{ask_clients, limit_of_elections};
+use crate::experiment::commands::verification::{Judgment, PropertyViolation};
+use crate::experiment::excuses::has_late_messages;
 use crate::experiment::inspection::names;
 use crate::experiment::state::{Evidence, Experiment};
 use crate::network::{LinkEnds, both_ways};
@@ -21,19 +22,19 @@ use crate::network::{LinkEnds, both_ways};
 /// miss one.
 const ALL_TRIED: usize = 25;
 
-pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
+pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Evidence) -> Result<Judgment, RunError> {
     if experiment.consistency() != Consistency::Consensus {
-        return Ok(RunVerdict::nothing("this check applies only to servers that use consensus"));
+        return Ok(Judgment::NotApplicable("this check applies only to servers that use consensus".to_owned()));
     }
     if !experiment.conditions.is_empty() {
-        return Ok(RunVerdict::nothing("a `when` command is still pending and may inject another fault"));
+        return Ok(Judgment::no_evidence("a `when` command is still pending and may inject another fault"));
     }
     if has_late_messages(experiment) {
-        return Ok(RunVerdict::nothing("messages are still in flight on slow links"));
+        return Ok(Judgment::no_evidence("messages are still in flight on slow links"));
     }
     let groups = groups_of_clients(experiment);
     if groups.is_empty() {
-        return Ok(RunVerdict::nothing("no idle, connected client can reach a fault-free majority of the servers"));
+        return Ok(Judgment::no_evidence("no idle, connected client can reach a fault-free majority of the servers"));
     }
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
@@ -42,11 +43,12 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
             let group = names(group);
             let text =
                 format!("{violation} (time limit: {limit}), although a majority ({group}) is running and connected");
-            return Ok(RunVerdict::violated_as(text, |reason| FailureKind::FailedProbe { reason, operation }));
+            return Ok(PropertyViolation::of_kind(text, |reason| FailureKind::FailedProbe { reason, operation }).into());
         }
     }
     let (clients, took) = (counted(groups.len() as u64, "client"), Time(0) + (experiment.cluster.now() - begin));
-    Ok(RunVerdict::holds(format!("{clients} with a majority that has no faults answered within {took} s")))
+    let description = format!("{clients} with a majority that has no faults answered within {took} s");
+    Ok(Judgment::held_for(groups.len(), "client").described_as(description))
 }
 
 /// Returns the clients that can be checked, each with a majority that must answer it.

@@ -7,7 +7,7 @@ use splitbrain_core::ledger::chain::verify;
 use splitbrain_protocols::Consistency;
 
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
-use crate::experiment::commands::verification::RunVerdict;
+use crate::experiment::commands::verification::{Judgment, PropertyViolation};
 use crate::experiment::inspection::{Inspected, inspect_all};
 use crate::experiment::state::{Evidence, Experiment};
 
@@ -16,33 +16,38 @@ fn labelled(block: &BlockRecord) -> String {
     format!("block {block}").replacen(&format!("{} ", block.height), &format!("{}: ", block.height), 1)
 }
 
-pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
+pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<Judgment, RunError> {
     let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     let inspected = inspect_all(experiment, &servers, SimulatedCluster::inspect_chain)?;
     let shown = |(server, chain)| if let Inspected::Shown(blocks) = chain { Some((server, blocks)) } else { None };
     let chains: Vec<(NodeName, Vec<BlockRecord>)> = inspected.into_iter().filter_map(shown).collect();
     for (server, blocks) in &chains {
         if let Err(violation) = verify(blocks) {
-            return Ok(RunVerdict::violated(format!("the blockchain of {} is broken: {violation}", server.in_words())));
+            return Ok(PropertyViolation::new(format!(
+                "the blockchain of {} is broken: {violation}",
+                server.in_words()
+            ))
+            .into());
         }
     }
     let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());
     let Some((longest, blocks)) = longest.filter(|(_, blocks)| !blocks.is_empty()) else {
-        return Ok(RunVerdict::nothing("no server has a block"));
+        return Ok(Judgment::no_evidence("no server has a block"));
     };
     // Under consensus every chain must be the beginning of the longest one. Under gossip each server has a chain of its
     // own.
     if experiment.consistency() == Consistency::Consensus {
         for (server, others) in &chains {
             if let Some((one, other)) = blocks.iter().zip(others).find(|(one, other)| one != other) {
-                return Ok(RunVerdict::violated(format!(
+                return Ok(PropertyViolation::new(format!(
                     "{longest} and {server} have different blocks\n{longest} has {}\n{server} has {}",
                     labelled(one),
                     labelled(other)
-                )));
+                ))
+                .into());
             }
         }
     }
     let (count, servers) = (counted(blocks.len() as u64, "block"), counted(chains.len() as u64, "server"));
-    Ok(RunVerdict::holds(format!("up to {count} on {servers}")))
+    Ok(Judgment::held_for(blocks.len(), "block").described_as(format!("up to {count} on {servers}")))
 }

@@ -8,7 +8,7 @@ use splitbrain_core::ledger::EntryRecord;
 use splitbrain_core::trace::{FailureKind, Problem};
 
 use crate::cluster::{DurableLog, RunError, ServerProgram};
-use crate::experiment::commands::verification::RunVerdict;
+use crate::experiment::commands::verification::{Judgment, PropertyViolation};
 use crate::experiment::inspection::{names, quoted};
 use crate::experiment::state::{Evidence, Experiment};
 
@@ -23,14 +23,14 @@ struct Disk {
     is_damaged: bool,
 }
 
-pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
+pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
     let acknowledged = acknowledged_writes(&evidence.operations());
     if acknowledged.is_empty() {
-        return Ok(RunVerdict::nothing("no write was acknowledged"));
+        return Ok(Judgment::no_evidence("no write was acknowledged"));
     }
     let program = experiment.settings.server_program.clone();
     if !matches!(program, ServerProgram::Protocol(_)) {
-        return Ok(RunVerdict::undecided("this check can read only the disks of the built-in servers"));
+        return Ok(Judgment::inconclusive("this check can read only the disks of the built-in servers"));
     }
     let config = experiment.start_config();
     let mut disks = Vec::new();
@@ -44,10 +44,10 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
             DurableLog::Refused(_) if is_damaged => Vec::new(),
             DurableLog::Refused(why) => {
                 let text = format!("{server} would not be able to restart from the data on its disk: {why}");
-                return Ok(RunVerdict::violated_as(text, |reason| FailureKind::UnreadableLog { reason }));
+                return Ok(PropertyViolation::of_kind(text, |reason| FailureKind::UnreadableLog { reason }).into());
             }
             DurableLog::NotKept => {
-                return Ok(RunVerdict::nothing(format!(
+                return Ok(Judgment::NotApplicable(format!(
                     "{server} has no replicated log: without consensus, a single server acknowledges each write; use \
                      `verify linearizable` to find lost writes"
                 )));
@@ -55,7 +55,7 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
         };
         if let Some(twice) = executed_twice(&entries) {
             let text = format!("{server} has the same request twice in its log: {}", twice.request);
-            return Ok(RunVerdict::violated_as(text, |reason| FailureKind::DuplicateRequest { reason }));
+            return Ok(PropertyViolation::of_kind(text, |reason| FailureKind::DuplicateRequest { reason }).into());
         }
         disks.push(Disk { server, writes: count_writes(entries), is_damaged });
     }
@@ -92,7 +92,7 @@ fn count_writes(entries: Vec<EntryRecord>) -> BTreeMap<WriteName, u64> {
 }
 
 /// Checks whether each acknowledged write is on a majority of the disks, as often as it was acknowledged.
-fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[Disk], majority: usize) -> RunVerdict {
+fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[Disk], majority: usize) -> Judgment {
     let (mut missing, mut unclear) = (Vec::new(), Vec::new());
     for (write @ (client, operation), (count, at, event)) in acknowledged {
         let has_it = |disk: &&Disk| disk.writes.get(write).is_some_and(|found| found >= count);
@@ -118,12 +118,12 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[D
     let count = counted(acknowledged.len() as u64, "acknowledged write");
     let exercised = format!("{count}, on {}", counted(disks.len() as u64, "disk"));
     match (missing.is_empty(), unclear.is_empty()) {
-        (true, true) => RunVerdict::holds(exercised),
-        (true, false) => RunVerdict::undecided(format!("{exercised}\n{}", unclear.join("\n"))),
+        (true, true) => Judgment::held_for(acknowledged.len(), "write").described_as(exercised),
+        (true, false) => Judgment::inconclusive(format!("{exercised}\n{}", unclear.join("\n"))),
         (false, _) => {
             let checked = format!("checked {count} on {}", counted(disks.len() as u64, "disk"));
             let text = missing.iter().fold(checked, |text, problem| text + "\n" + &problem.text);
-            RunVerdict { problems: missing, ..RunVerdict::violated(text) }
+            PropertyViolation { problems: missing, ..PropertyViolation::new(text) }.into()
         }
     }
 }

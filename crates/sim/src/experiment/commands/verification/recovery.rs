@@ -16,23 +16,28 @@ use crate::experiment::commands::operations::{await_answer_until, submit, value_
 use crate::experiment::commands::stabilization::{
     Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree,
 };
-use crate::experiment::commands::verification::RunVerdict;
+use crate::experiment::commands::verification::{Judgment, PropertyViolation};
+use crate::experiment::excuses::{Attempts, Excuse, has_distorted_timers, has_late_messages, link_excuse};
 use crate::experiment::execution::{restore_connections, settle};
 use crate::experiment::inspection::{Inspected, inspect, quoted};
 use crate::experiment::state::{Evidence, Experiment};
 
 /// The name of the check that servers come to hold the same.
 pub(super) const CONVERGED: &str = "converged";
+/// The name of the check that clients get answers once faults are cleared.
+pub(super) const PROGRESS: &str = "progress";
 
 /// Returns whether any server reports a digest of its state. User programs need not report one.
 fn are_comparable(experiment: &Experiment) -> bool {
     experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
 }
 
-pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
+pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
     if !are_comparable(experiment) {
         let how = how_to_report_digest(experiment);
-        return Ok(RunVerdict::nothing(format!("no server reports its state for comparison; a server does so {how}")));
+        return Ok(Judgment::no_evidence(format!(
+            "no server reports its state for comparison; a server does so {how}"
+        )));
     }
     let limit = limits::stabilize_limit(experiment.settings.largest_delay());
     let begin = experiment.cluster.now();
@@ -40,25 +45,27 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     end_rounds(experiment, &components)?;
     match difference {
         // Under consensus, servers promise nothing if no connected group has a majority.
-        Some(difference) if components.is_empty() => return Ok(RunVerdict::nothing(difference.to_string())),
+        Some(difference) if components.is_empty() => return Ok(Judgment::NotApplicable(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
         Some(difference) if !components.iter().all(|component| component.agrees(&experiment.cluster)) => {
             let text = format!("the servers did not converge within {limit}: {difference}");
-            let judged = unless_disturbed(experiment, evidence, begin, text);
             let kind = FailureKind::Divergence { difference: difference.to_string() };
-            return Ok(RunVerdict { kind: Some(kind), ..judged });
+            let violation = PropertyViolation::of_kind(text, |_| kind);
+            let differing = components.iter().filter(|component| !component.agrees(&experiment.cluster));
+            let servers: Vec<_> = differing.flat_map(Component::servers).collect();
+            return Ok(unless_excused(experiment, evidence, begin, &servers, violation));
         }
         Some(_) | None => {}
     }
     let operations = evidence.operations();
     let writes: Vec<_> = operations.iter().filter(|operation| operation.written().is_some()).collect();
     if !writes.iter().any(|write| write.succeeded().is_some()) {
-        return Ok(RunVerdict::nothing("no write was acknowledged"));
+        return Ok(Judgment::no_evidence("no write was acknowledged"));
     }
     if experiment.consistency() == Consistency::Eventual {
         for component in &components {
             if let Some(violation) = older_value(experiment, component, &writes)? {
-                return Ok(RunVerdict::violated_by(violation));
+                return Ok(PropertyViolation::of_problem(violation).into());
             }
         }
         // A user's own program may order writes by other rules.
@@ -66,15 +73,16 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
         if let Some(violation) = lost_to_older(experiment, &operations)
             && is_built_in
         {
-            return Ok(RunVerdict::violated(violation));
+            return Ok(PropertyViolation::new(violation).into());
         }
     }
     if components.is_empty() {
-        return Ok(RunVerdict::nothing("no server is running"));
+        return Ok(Judgment::no_evidence("no server is running"));
     }
     let sizes: Vec<_> = components.iter().map(|component| component.servers().len().to_string()).collect();
     let groups = counted(components.len() as u64, "connected group");
-    Ok(RunVerdict::holds(format!("{groups}, of {} servers", sizes.join(" and "))))
+    let description = format!("{groups}, of {} servers", sizes.join(" and "));
+    Ok(Judgment::held_for(components.len(), "group").described_as(description))
 }
 
 /// Returns a key whose value at a connected group of servers is older than a write that one of them has acknowledged.
@@ -168,7 +176,7 @@ pub(super) fn limit_of_elections(experiment: &Experiment) -> Span {
     limits::election_after(experiment.settings.largest_delay()).times(ELECTIONS)
 }
 
-pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
+pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
     let limit = limit_of_elections(experiment);
     let begin = experiment.cluster.now();
     clear_faults(experiment)?;
@@ -179,72 +187,83 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
         end_rounds(experiment, &components)?;
         if let Some(difference) = difference {
             let text = format!("the servers did not converge within {limit}: {difference}");
-            return Ok(unless_disturbed(experiment, evidence, begin, text));
+            return Ok(unless_excused(
+                experiment,
+                evidence,
+                begin,
+                &experiment.servers(),
+                PropertyViolation::new(text),
+            ));
         }
     }
     let nodes = experiment.cluster.node_names();
     let clients: Vec<_> = nodes.into_iter().filter(|node| node.kind == NodeKind::Client).collect();
     if clients.is_empty() {
-        return Ok(RunVerdict::nothing("there is no client to send requests"));
+        return Ok(Judgment::no_evidence("there is no client to send requests"));
     }
     if let Some((operation, violation)) = ask_clients(experiment, &clients, begin + limit)? {
         let reason = format!("{violation} (time limit: {limit})");
-        let judged = unless_disturbed(experiment, evidence, begin, reason.clone());
-        return Ok(RunVerdict { kind: Some(FailureKind::FailedProbe { reason, operation }), ..judged });
+        let violation = PropertyViolation::of_kind(reason.clone(), |_| FailureKind::FailedProbe { reason, operation });
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation));
     }
     let took = Time(0) + (experiment.cluster.now() - begin);
-    let clients = counted(clients.len() as u64, "client");
-    Ok(RunVerdict::holds(format!("{clients} answered {took} s after all faults were lifted")))
+    let description =
+        format!("{} answered {took} s after all faults were lifted", counted(clients.len() as u64, "client"));
+    Ok(Judgment::held_for(clients.len(), "client").described_as(description))
 }
 
-/// Returns whether a message between servers arrives later than the largest delay explains, for example because its
-/// link has a low rate.
-pub fn has_late_messages(experiment: &Experiment) -> bool {
-    let usual = experiment.cluster.now() + experiment.settings.largest_delay();
-    experiment.cluster.last_arrival_between_servers().is_some_and(|last| last > usual)
-}
-
-/// Returns what the script has left in force that may keep servers from working, if there is anything.
-fn standing_fault(experiment: &Experiment) -> Option<&'static str> {
-    let cluster = &experiment.cluster;
-    let has_faulty_link = || {
-        let links = cluster.link_states();
-        links.iter().any(|((from, to), state)| from.is_server() && to.is_server() && !state.faults.is_empty())
-    };
-    let is_pending = |node| cluster.has_pending_crash(node) || cluster.has_shifted_timers(node);
-    let has_pending_fault = || cluster.node_names().into_iter().any(is_pending);
-    // Messages of a link stay in order. So later messages wait behind these, even if the link is fast again.
-    if has_late_messages(experiment) {
-        Some("messages are still in flight on slow links")
-    } else if has_faulty_link() {
-        Some("links between servers still have faults")
-    } else if has_pending_fault() {
-        Some("a crash is pending or a clock fault is active")
-    } else if experiment.servers.iter().any(|server| cluster.has_damaged_disk(*server)) {
-        Some("disks are damaged")
-    } else if !experiment.conditions.is_empty() {
-        Some("a `when` command is still pending")
-    } else {
-        None
+/// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which
+/// the check began.
+fn unless_excused(
+    experiment: &Experiment,
+    evidence: &Evidence,
+    begin: Time,
+    nodes: &[NodeName],
+    violation: PropertyViolation,
+) -> Judgment {
+    match fault_during_check(experiment, begin, nodes).or_else(|| unfinished_work(experiment, evidence, begin)) {
+        Some(excuse) => Judgment::inconclusive(format!("{}; this is inconclusive because {excuse}", violation.text)),
+        None => violation.into(),
     }
 }
 
-/// Returns a violation, or no verdict if the cause may be something that the script has left in force. `begin` is the
-/// time at which the check began.
-fn unless_disturbed(experiment: &Experiment, evidence: &Evidence, begin: Time, text: String) -> RunVerdict {
+/// Returns a fault that may have kept these nodes from working since `begin`.
+fn fault_during_check(experiment: &Experiment, begin: Time, nodes: &[NodeName]) -> Option<Excuse> {
+    let cluster = &experiment.cluster;
+    if has_late_messages(experiment) {
+        return Some(Excuse::LateMessages);
+    }
+    // A server outside can still disturb the others, unless no message passes between them.
+    let is_apart = |outsider: NodeName, insider: NodeName| {
+        !outsider.is_server() || !cluster.is_running(outsider) || cluster.switch.is_cut_both_ways(outsider, insider)
+    };
+    let is_needed = |from: NodeName, to: NodeName| match [from, to].map(|node| nodes.contains(&node)) {
+        [true, true] => true,
+        [true, false] => !is_apart(to, from),
+        [false, true] => !is_apart(from, to),
+        [false, false] => false,
+    };
+    if let Some(excuse) = link_excuse(experiment, Attempts::Many, is_needed) {
+        return Some(excuse);
+    }
+    if let Some(node) = nodes.iter().find(|node| has_distorted_timers(experiment, **node, begin)) {
+        return Some(Excuse::Clock(*node));
+    }
+    if let Some(server) = nodes.iter().find(|node| cluster.has_damaged_disk(**node)) {
+        return Some(Excuse::DamagedDisk(*server));
+    }
+    experiment.has_triggered_fault.then_some(Excuse::TriggeredFault)
+}
+
+/// Returns what the script has not let the cluster finish.
+fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) -> Option<Excuse> {
     // Pending operations excuse servers only if some were answered during the check. Otherwise the servers are not
     // busy, but stuck.
     let is_answered = |call: &Call| call.succeeded().is_some_and(|answered| answered.at > begin);
-    let are_busy =
-        experiment.operations.last_of_first_client().is_some() && evidence.operations().iter().any(is_answered);
-    let are_missing = experiment.members().len() > experiment.servers.len();
-    let reason = standing_fault(experiment)
-        .or(are_busy.then_some("operations are still pending"))
-        .or(are_missing.then_some("some members have not joined the cluster"));
-    match reason {
-        Some(reason) => RunVerdict::nothing(format!("{text}; this is inconclusive because {reason}")),
-        None => RunVerdict::violated(text),
+    if experiment.operations.last_of_first_client().is_some() && evidence.operations().iter().any(is_answered) {
+        return Some(Excuse::PendingOperations);
     }
+    (experiment.members().len() > experiment.servers.len()).then_some(Excuse::MissingMembers)
 }
 
 /// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at

@@ -1,0 +1,124 @@
+//! Remembers which servers random roles have stood for, and notices a new draw that a reader would mistake for an old one.
+//!
+//! Each command draws its roles anew. So after `isolate follower`, `expect store follower …` may check a server that
+//! was never isolated, and a `majority` may overlap the `minority` of another line.
+//!
+//! Deliberately missing: better draws. Golden files depend on the released ones.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_script::Role;
+
+/// The servers that one command has drawn for one role.
+#[derive(Clone, Debug)]
+pub struct RoleDraw {
+    pub role: Role,
+    pub servers: Vec<NodeName>,
+    pub line: usize,
+    pub purpose: DrawPurpose,
+}
+
+/// What a command does with the servers that it draws.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DrawPurpose {
+    /// It injects or clears a fault. This is the name of the command.
+    Fault(&'static str),
+    /// It types a line, whose response a later check reads.
+    Input,
+    /// It is a `let` with this name.
+    Name(String),
+    /// It is a check.
+    Check,
+    /// It prints, sends requests or runs a program.
+    Other,
+}
+
+/// What the comparison of draws must know about a server now.
+#[derive(Clone, Copy, Debug)]
+pub struct ServerCondition {
+    pub is_running: bool,
+    pub is_cut_off: bool,
+}
+
+/// How a new draw contradicts an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Contradiction {
+    /// The same role stands for other servers.
+    OtherServers,
+    /// A majority and a minority share a server.
+    Overlap,
+}
+
+/// The draws to which later commands may seem to refer: the last one of each role and purpose.
+#[derive(Debug, Default)]
+pub struct RoleDraws(Vec<RoleDraw>);
+
+impl RoleDraws {
+    /// Forgets the draw behind a name that gets a new meaning.
+    pub fn forget_name(&mut self, name: &str) {
+        self.0.retain(|draw| !matches!(&draw.purpose, DrawPurpose::Name(known) if known == name));
+    }
+
+    /// Remembers a draw.
+    pub fn add(&mut self, new: RoleDraw) {
+        if matches!(new.purpose, DrawPurpose::Check | DrawPurpose::Other) {
+            return;
+        }
+        self.0.retain(|old| old.role != new.role || old.purpose != new.purpose);
+        self.0.push(new);
+    }
+
+    /// Returns the latest related draw, if the new one contradicts it.
+    pub fn contradiction(
+        &self,
+        new: &RoleDraw,
+        condition: impl Fn(NodeName) -> ServerCondition,
+    ) -> Option<(&RoleDraw, Contradiction)> {
+        let old = self.0.iter().rfind(|old| seem_related(old, new, &condition))?;
+        if old.role == new.role {
+            return (old.servers != new.servers).then_some((old, Contradiction::OtherServers));
+        }
+        let overlaps = old.servers.iter().any(|server| new.servers.contains(server));
+        overlaps.then_some((old, Contradiction::Overlap))
+    }
+}
+
+/// Returns whether a role stands for a part of the servers that is chosen at random.
+pub fn is_drawn(role: Role) -> bool {
+    match role {
+        Role::Random | Role::Follower | Role::Majority | Role::Minority => true,
+        Role::All | Role::Leader | Role::Followers => false,
+    }
+}
+
+fn is_side(role: Role) -> bool {
+    matches!(role, Role::Majority | Role::Minority)
+}
+
+/// Returns whether a reader would take two draws to be about the same server, or the same division of the servers.
+fn seem_related(old: &RoleDraw, new: &RoleDraw, condition: impl Fn(NodeName) -> ServerCondition) -> bool {
+    use DrawPurpose::{Check, Fault, Input, Name, Other};
+    let are_sides = is_side(old.role) && is_side(new.role);
+    if old.role != new.role && !are_sides {
+        return false;
+    }
+    let all_run = |draw: &RoleDraw| draw.servers.iter().all(|server| condition(*server).is_running);
+    let is_affected = |server: &NodeName| !condition(*server).is_running || condition(*server).is_cut_off;
+    let is_fault_active = old.servers.iter().any(is_affected);
+    match (&old.purpose, &new.purpose) {
+        // Also after the fault is cleared: the usual check is that its victim has caught up.
+        (Fault(_) | Input, Check) => true,
+        (Fault(_), Other | Input) => old.role != Role::Random && is_fault_active && all_run(old),
+        // Once the servers of a name or a fault are down, the role can only mean other ones.
+        (Name(_), Check) => all_run(old),
+        (Fault(_), Name(_)) => is_fault_active && all_run(old),
+        (Name(_), Name(_)) => old.role != new.role,
+        // Several faults of single servers are meant to hit different ones, and `restart` cannot choose freely.
+        (Name(_), Fault(_)) => are_sides && all_run(new),
+        (Fault(earlier), Fault(later)) => {
+            let repeats_fault = earlier == later && (old.role == new.role || *later == "partition");
+            are_sides && !repeats_fault && is_fault_active && all_run(new)
+        }
+        (Name(_), Other | Input) => are_sides && all_run(old),
+        (Input, Fault(_) | Input | Name(_) | Other) | (Check | Other, _) => false,
+    }
+}
