@@ -7,5 +7,6 @@ mod host;
 mod input_files;
 mod printed_commands;
 mod released_transcripts;
+mod sabotage;
 mod standalone;
 mod vacuous_checks;
