@@ -121,7 +121,8 @@ fn add_harmless_link_fault(script: &mut Script, rng: &mut Rng) {
 fn add_drift(script: &mut Script, rng: &mut Rng) {
     let server = rng.one_of(&["s1", "s2"]);
     let change = rng.one_of(&["rate 1.001", "rate 1.02", "rate 0.99", "jump +20ms", "jump -1ms"]);
-    script.add_lasting(format!("clock {server} {change}"), rng);
+    // A clock cannot go back at time 0.
+    script.add_lasting(format!("wait 1ms\nclock {server} {change}"), rng);
 }
 
 fn add_healed_fault(script: &mut Script, rng: &mut Rng) {
@@ -167,16 +168,15 @@ fn add_third_server(script: &mut Script, rng: &mut Rng) {
     for line in &mut script.setup {
         *line = line.replace("servers=2", "servers=3");
     }
-    let is_verify = script.subject.check.starts_with("verify ");
+    let tolerates_outage = ["verify ", "workload "].iter().any(|name| script.subject.check.starts_with(name));
     match rng.below(8) {
         0 => script.add_lasting("clock s3 rate 1.5".to_owned(), rng),
         1 => script.add_lasting("delay s1 s3 20ms".to_owned(), rng),
         2 => script.period.insert(0, "kill s3\ndisk s3 wipe\nrestart s3".to_owned()),
         3 => script.period.insert(0, "disk s3 lie\nkill s3\nrestart s3\ncrash s3\ndisk s3 heal\nrestart s3".to_owned()),
-        // The other checks may need every server.
-        4 if is_verify => script.add_lasting("isolate s3".to_owned(), rng),
-        5 if is_verify => script.add_lasting("loss s3 * 100%".to_owned(), rng),
-        6 if is_verify => script.after.insert(0, "kill s3".to_owned()),
+        4 if tolerates_outage => script.add_lasting("isolate s3".to_owned(), rng),
+        5 if tolerates_outage => script.add_lasting("loss s3 * 100%".to_owned(), rng),
+        6 if tolerates_outage => script.after.insert(0, "kill s3".to_owned()),
         _ => {}
     }
 }

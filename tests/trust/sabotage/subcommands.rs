@@ -74,8 +74,9 @@ impl Subcommand {
         }
         let needs_golden_file = subject.check == "snapshot";
         match self {
-            Self::Run { .. } | Self::Test { .. } => true,
-            // `grade` refuses a script that has no other check.
+            Self::Run { .. } => true,
+            // These two refuse a script that has no other check, and no transcript to compare.
+            Self::Test { .. } => subject.check != "exec",
             Self::Grade => !["stabilize", "exec"].contains(&subject.check.as_str()),
             Self::Accept { .. } | Self::Explore { .. } | Self::Show => !needs_golden_file,
             Self::Crashes { .. } => !needs_golden_file && subject.program != Program::Lockstep,
