@@ -26,7 +26,7 @@ impl Cluster {
             at_end: &|_| {},
         };
         let jobs = available_parallelism().map_or(1, NonZeroUsize::get);
-        let outcome = search_scope(&ScopeSearch { scope, subject, jobs, report: &|_| {} });
+        let (outcome, _) = search_scope(&ScopeSearch { scope, subject, jobs, report: &|_| {} });
         match outcome.end {
             ScopeEnd::Fails(found) => ScopeOutcome { end: ScopeEnd::Fails(self.hand_over(found)), ..outcome },
             ScopeEnd::Holds | ScopeEnd::Incomplete(_) => outcome,

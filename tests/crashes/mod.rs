@@ -221,3 +221,54 @@ fn a_failure_names_its_included_line() {
     let said = golden(&project.crashes(&[]));
     assert!(said.contains("the command is at checks:2, included at state.txt:6"), "{said}");
 }
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_pass_needs_a_check_that_has_examined_the_restarted_server() {
+    let read = "exec s1 \"ls {data}\"";
+    for (lines, code) in [
+        ("expect not alive s1\nrestart s1".to_owned(), 5),
+        ("restart s1\nexpect alive s1".to_owned(), 5),
+        ("restart s1\nexpect not exit s1".to_owned(), 5),
+        ("must restart s1".to_owned(), 5),
+        ("! exec s1 \"true\"\nrestart s1".to_owned(), 5),
+        ("restart s1\nexec s2 \"true\"".to_owned(), 5),
+        ("restart s1\nexpect exec s2 \"echo a\" == a".to_owned(), 5),
+        ("restart s1\nexpect alive s1\nsnapshot files exec=\"echo a\"".to_owned(), 5),
+        (format!("restart s1\nwhen s2 dies: async a = {read}"), 5),
+        (format!("nemesis begin\nrestart s1\n{read}\nnemesis end"), 5),
+        (format!("restart s1\nwhen s2 dies: async a = {read}\nkill s2"), 0),
+        (format!("restart s1\nasync a = {read}"), 0),
+        (format!("restart s1\npar\n{read}\nend"), 0),
+        ("restart s1\n! exec s1 \"test -e {data}/other\"".to_owned(), 0),
+        ("restart s1\nexpect not output s1 contains corrupt".to_owned(), 0),
+    ] {
+        let project = Project::new(&format!("{}{LOAD}crash s1\n{lines}\n", START.replace("=1", "=2")));
+        let said = golden(&project.crashes(&["--calls", "1"]));
+        assert!(said.starts_with(&format!("exit code: {code}\n")), "{lines}\n{said}");
+        assert_eq!(said.contains("no check has examined s1"), code == 5, "{lines}\n{said}");
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_request_from_another_node_examines_the_server() {
+    let server = "import socket\ns = socket.create_server(('', 80))\nwhile True: s.accept()[0].close()\n";
+    let ask = "exec c1 \"python3 -S ask.py\"";
+    let start = "run \"python3 -S server.py\" port=80\ncluster servers=1 clients=1\n";
+    let project = Project::new(&format!("{start}{LOAD}crash s1\nrestart s1\n{ask}\n"));
+    fs::write(project.0.path().join("server.py"), server).unwrap();
+    fs::write(project.0.path().join("ask.py"), "import socket\nsocket.create_connection(('s1', 80)).recv(1)").unwrap();
+    let line = "evidence: data checked at 1 point, 1 run, 1 check held; load: 2 disk calls, 1 failure excused\n";
+    assert_says(&project.crashes(&["--calls", "1"]), 0, line);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_script_that_fails_at_a_point_that_is_not_selected_is_a_warning() {
+    let project =
+        Project::new(&format!("{START}{LOAD}exec s1 \"sync\"\n{}", ENDING.replace("true", "test ! -e {data}/1.log")));
+    assert_says(&project.crashes(&["--calls", "1"]), 0, "the script fails as it is written");
+}

@@ -1,6 +1,7 @@
 //! Tests of random and exhaustive searches, and the planted bugs that they must find.
 
 mod episodes;
+mod evidence;
 mod periods;
 mod placement;
 mod planted;

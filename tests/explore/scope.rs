@@ -44,7 +44,7 @@ fn searched(
     let at_end = &|run: &LiveRun| _ = ends.lock().unwrap().insert(state_of(run));
     let (view, interruption) = (StateView::of_included(servers), &Interruption::default());
     let subject = ScopeSubject { servers, view, invariants, interruption, at_end };
-    let outcome = search_scope(&ScopeSearch { scope, subject, jobs: 1, report: &|_| {} });
+    let (outcome, _) = search_scope(&ScopeSearch { scope, subject, jobs: 1, report: &|_| {} });
     (outcome, ends.into_inner().unwrap())
 }
 

@@ -16,6 +16,8 @@ pub(super) struct OutcomeRun {
     pub run: ObservedRun,
     /// `None` if the run has failed before the crash.
     pub lost: Option<Vec<DiskLoss>>,
+    /// Whether a check has examined the data that the server recovered.
+    pub is_data_checked: bool,
 }
 
 /// Returns the runs of the point before `call`, or `None` if the sweep was ended early.
@@ -27,8 +29,10 @@ pub(super) fn test_point(
     let test = |outcome| -> Result<_, SearchError> {
         let edited = runner.script.at_call(plan.seed, &plan.rewrite, call, outcome);
         let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(None) };
-        let lost = run.crashes_of(plan.rewrite.server).nth(plan.earlier_crashes).map(|crash| crash.losses.clone());
-        Ok(Some(OutcomeRun { outcome, edited, run, lost }))
+        let crash = run.crashes_of(plan.rewrite.server).nth(plan.earlier_crashes);
+        let lost = crash.map(|crash| crash.losses.clone());
+        let is_data_checked = crash.is_some_and(|crash| crash.data.is_checked);
+        Ok(Some(OutcomeRun { outcome, edited, run, lost, is_data_checked }))
     };
     let Some(first) = test(CrashOutcome::Keeps(KeptChanges::Nothing))? else { return Ok(None) };
     let unsynced = first.lost.clone().unwrap_or_default();

@@ -20,6 +20,10 @@ pub(super) struct SeedPlan {
     pub numbers: RangeInclusive<u64>,
     /// Whether a workload, if there is one, has acknowledged writes in the first run.
     pub has_writes: bool,
+    /// Whether a check has examined the recovered data in the first run.
+    pub is_data_checked: bool,
+    /// Whether the first run has failed after its crash.
+    pub has_failed: bool,
     /// The points to test.
     pub points: Vec<PlannedPoint>,
 }
@@ -54,7 +58,7 @@ impl SeedPlan {
             return Err(broken(script, seed, run, index));
         }
         script.check_ending(index, server)?;
-        if !crash.is_restarted && run.failure.as_ref().is_none_or(|failure| failure.line.is_some()) {
+        if !crash.data.is_restarted() && run.failure.as_ref().is_none_or(|failure| failure.line.is_some()) {
             return Err(script.missing_restart(index, server));
         }
         let others = run.crashes.iter().filter(|other| other.index == Some(index) && other.server != server);
@@ -71,7 +75,16 @@ impl SeedPlan {
             call: if number <= crash.calls { run.call(server, number).cloned() } else { None },
         };
         let points = numbers.clone().filter(|number| calls.contains(number)).map(point).collect();
-        Ok(Self { seed, rewrite, earlier_crashes, numbers, has_writes: !run.has_nothing_to_lose, points })
+        Ok(Self {
+            seed,
+            rewrite,
+            earlier_crashes,
+            numbers,
+            has_writes: !run.has_nothing_to_lose,
+            is_data_checked: crash.data.is_checked,
+            has_failed: run.failure.is_some(),
+            points,
+        })
     }
 }
 

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
-use splitbrain_core::gap::{Gap, WarningPolicy, verdict_with};
+use splitbrain_core::checks::CheckCounts;
+use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
 use crate::outcomes::OutcomeRun;
@@ -39,9 +40,23 @@ pub struct CrashReport {
     /// What the sweep could not test, apart from undecided points.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
+    evidence: SweepEvidence,
     seeds: Vec<CountedSeed>,
     /// The points that have not passed, in the order of each group's first point.
     pub groups: Vec<PointGroup>,
+}
+
+/// What the result of the tested points rests on.
+#[derive(Default, Serialize)]
+struct SweepEvidence {
+    runs: u64,
+    checks: CheckCounts,
+    /// The points at which a check has examined the recovered data in every run.
+    points_with_checked_data: u64,
+    /// The disk calls of the load, in all seeds.
+    disk_calls: u64,
+    /// The commands that have failed because the crash came first.
+    excused_failures: u64,
 }
 
 #[derive(Serialize)]
@@ -126,6 +141,7 @@ pub(super) struct PointResults {
     numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
     first_points: BTreeMap<GroupKey, FirstPoint>,
     gaps: BTreeSet<Gap>,
+    evidence: SweepEvidence,
 }
 
 impl PointResults {
@@ -141,12 +157,13 @@ impl PointResults {
     /// Counts a point by the first of its runs that has failed, or else by the first that is undecided.
     pub fn add(&mut self, plan: &SeedPlan, point: &PlannedPoint, runs: &[OutcomeRun]) {
         self.tested += 1;
+        self.evidence.add(runs);
         // An early crash makes commands miss their server, so such warnings count only in the unchanged script.
         let gaps = runs.iter().flat_map(|one| &one.run.gaps);
         self.add_gaps(gaps.filter(|gap| !gap.is_undecided() && !gap.may_follow_from_faults()));
         let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
         let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
-        let Some((OutcomeRun { outcome, edited, run, lost }, PointFailure { kind, line, text })) = worst else {
+        let Some((OutcomeRun { outcome, edited, run, lost, .. }, PointFailure { kind, line, text })) = worst else {
             return;
         };
         let is_undecided = run.failure.is_none();
@@ -160,6 +177,43 @@ impl PointResults {
             self.first_points.insert(key, FirstPoint { seed, number, call, lost, text, script, outcome: *outcome });
         }
     }
+}
+
+impl SweepEvidence {
+    fn add(&mut self, runs: &[OutcomeRun]) {
+        self.points_with_checked_data += u64::from(runs.iter().all(|one| one.is_data_checked));
+        for OutcomeRun { run, .. } in runs {
+            self.runs += 1;
+            self.checks.add(&run.checks);
+            self.excused_failures += run.excused_failures;
+        }
+    }
+}
+
+/// Returns the gaps of a sweep whose points have all passed.
+fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    if let Some(plan) = plans.iter().find(|plan| plan.has_failed) {
+        let message = format!(
+            "with seed {}, the script fails as it is written, at a crash point that was not selected; add `--calls {}`",
+            plan.seed,
+            plan.numbers.end()
+        );
+        gaps.push(Gap::warning(GapKind::Other, message));
+    }
+    if evidence.points_with_checked_data == 0
+        && let Some(SeedPlan { rewrite, .. }) = plans.first()
+    {
+        let server = rewrite.server;
+        let message = format!(
+            "no check has examined {server} after its restart, so lost data would go unnoticed; after the restart, \
+             read the data with `expect exec` or `exec`, on {server} or through a request to it"
+        );
+        // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
+        let is_sound = plans.iter().any(|plan| plan.is_data_checked);
+        gaps.push(Gap::new(GapKind::NoEvidence, if is_sound { Impact::Warning } else { Impact::Undecided }, message));
+    }
+    gaps
 }
 
 /// Returns why a run without a failure does not show that its point passes.
@@ -183,7 +237,11 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
 
 impl CrashReport {
     pub(super) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> Self {
-        let PointResults { tested, failed, undecided, numbers, first_points, gaps } = results;
+        let PointResults { tested, failed, undecided, numbers, first_points, mut gaps, mut evidence } = results;
+        evidence.disk_calls = plans.iter().map(|plan| plan.numbers.end() - plan.numbers.start()).sum();
+        if tested > 0 && failed + undecided == 0 {
+            gaps.extend(gaps_of_pass(plans, &evidence));
+        }
         let mut groups = Vec::new();
         for (key, first) in first_points {
             let count = numbers[&key].values().map(|numbers| numbers.len() as u64).sum();
@@ -206,6 +264,7 @@ impl CrashReport {
             undecided,
             vacuous: why_vacuous(plans, shard, points),
             gaps: gaps.into_iter().collect(),
+            evidence,
             seeds: seeds.collect(),
             groups,
         }
@@ -230,8 +289,10 @@ impl CrashReport {
     pub fn verdict(&self) -> Verdict {
         match self.failed {
             1.. => Verdict::Failed,
-            0 if self.undecided > 0 || self.vacuous.is_some() || self.tested < self.points => Verdict::Undecided,
-            0 => verdict_with(Verdict::Passed, &self.gaps, WarningPolicy::Allow),
+            0 if self.tested > 0 && self.tested == self.points && self.undecided == 0 && self.vacuous.is_none() => {
+                verdict_with(Verdict::Passed, &self.gaps, WarningPolicy::Allow)
+            }
+            0 => Verdict::Undecided,
         }
     }
 }
@@ -275,11 +336,27 @@ impl Display for CrashReport {
         if let Some(reason) = &self.vacuous {
             writeln!(formatter, "undecided: {reason}")?;
         }
+        if self.verdict() == Verdict::Passed {
+            writeln!(formatter, "evidence: {}", self.evidence)?;
+        }
         let Self { points, tested, failed, undecided, .. } = self;
         let of_all = if tested < points { format!(" of {points}") } else { String::new() };
         let seeds = if self.seeds.len() > 1 { format!(", seeds: {}", self.seeds.len()) } else { String::new() };
         let undecided = if *undecided > 0 { format!(", undecided: {undecided}") } else { String::new() };
         writeln!(formatter, "crash points: {tested}{of_all}{seeds}, failed: {failed}{undecided}")
+    }
+}
+
+/// Writes `data checked at 12 points, 30 runs, 30 checks held; load: 11 disk calls, 7 failures excused`.
+impl Display for SweepEvidence {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        let points = counted(self.points_with_checked_data, "point");
+        write!(formatter, "data checked at {points}, {}, {}", counted(self.runs, "run"), self.checks)?;
+        write!(formatter, "; load: {}", counted(self.disk_calls, "disk call"))?;
+        if self.excused_failures > 0 {
+            write!(formatter, ", {} excused", counted(self.excused_failures, "failure"))?;
+        }
+        Ok(())
     }
 }
 

@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::rc::Rc;
 
-use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, StopReason};
+use splitbrain_core::trace::{
+    Death, Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, ScriptEvent, StopReason,
+};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
 use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError};
@@ -16,6 +19,7 @@ use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{OnFinding, RunOptions, Script, ScriptOutcome, run_script};
 
+use crate::evidence::{CheckTracker, RecoveredData};
 use crate::script::CrashScript;
 
 /// How many of the last lines of a failed command's output its failure quotes.
@@ -43,6 +47,9 @@ pub(super) struct ObservedRun {
     pub gaps: Vec<Gap>,
     /// Whether the run is undecided only because no write was acknowledged.
     pub has_nothing_to_lose: bool,
+    pub checks: CheckCounts,
+    /// How many commands have failed while the server was down after a crash at a call.
+    pub excused_failures: u64,
 }
 
 /// A power loss.
@@ -56,7 +63,7 @@ pub(super) struct ObservedCrash {
     pub losses: Vec<DiskLoss>,
     /// Whether the run had failed when the line ended.
     pub follows_failure: bool,
-    pub is_restarted: bool,
+    pub data: RecoveredData,
 }
 
 /// Why a run has failed.
@@ -88,7 +95,9 @@ impl PointRunner<'_> {
         on_finding: OnFinding,
     ) -> Result<Option<ObservedRun>, SearchError> {
         let run = Rc::new(RefCell::new(ObservedRun { unreached, ..ObservedRun::default() }));
-        let recorder = CrashRecorder { run: Rc::clone(&run), plan: self.script.plan.clone(), ..Default::default() };
+        let checks = CheckTracker::new(&script.statements);
+        let plan = self.script.plan.clone();
+        let recorder = CrashRecorder { run: Rc::clone(&run), plan, checks, ..Default::default() };
         let spawner = Box::new(self.processes.for_next_run()?);
         let options = RunOptions { on_finding, ..RunOptions::silent(spawner, self.interruption) };
         let outcome = run_script(script, options, vec![Box::new(recorder)]);
@@ -100,6 +109,8 @@ impl PointRunner<'_> {
         let undecided = outcome.gaps.iter().filter(|gap| gap.is_undecided()).count() as u64;
         run.has_nothing_to_lose = undecided > 0 && undecided == outcome.unacknowledged_workloads;
         run.gaps = outcome.gaps;
+        run.checks = outcome.checks;
+        run.excused_failures = outcome.failures_excused_by_crash;
         Ok(Some(run))
     }
 }
@@ -135,6 +146,7 @@ fn failure_of(
 struct CrashRecorder {
     run: Rc<RefCell<ObservedRun>>,
     plan: Plan,
+    checks: CheckTracker,
     /// The index of the plain `crash` line that is running, and the last call of each server before it.
     current: Option<(usize, BTreeMap<NodeName, u64>)>,
     /// The servers whose next crash is torn.
@@ -147,13 +159,35 @@ impl Observer for CrashRecorder {
         match event {
             Event::Script(event) => self.note_script_event(event),
             Event::Node(server, event) => self.note_node_event(*server, event),
+            Event::Outside { message, end: MessageEnd::Arrival, .. } => self.note_message(message.from, message.to),
             _ => {}
         }
+        if let Some(sighting) = self.checks.sighting(event) {
+            for crash in &mut self.run.borrow_mut().crashes {
+                crash.data.note(&sighting);
+            }
+        }
         Ok(())
+    }
+
+    fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
+        if let Measure::Arrived { message } = measure {
+            self.note_message(message.from, message.to);
+        }
+    }
+
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
     }
 }
 
 impl CrashRecorder {
+    fn note_message(&self, from: NodeName, to: NodeName) {
+        for crash in &mut self.run.borrow_mut().crashes {
+            crash.data.note_message(from, to);
+        }
+    }
+
     fn note_script_event(&mut self, event: &ScriptEvent<'_>) {
         let mut run = self.run.borrow_mut();
         match event {
@@ -196,9 +230,8 @@ impl CrashRecorder {
                 };
                 let (is_torn, follows_failure) = (self.torn.remove(&server), self.has_failed);
                 let losses = Vec::new();
-                let crash =
-                    ObservedCrash { server, index, calls, is_torn, losses, follows_failure, is_restarted: false };
-                run.crashes.push(crash);
+                let data = RecoveredData::default();
+                run.crashes.push(ObservedCrash { server, index, calls, is_torn, losses, follows_failure, data });
             }
             NodeEvent::DiskLost(losses) => {
                 if let Some(crash) = run.last_crash(server) {
@@ -207,7 +240,7 @@ impl CrashRecorder {
             }
             NodeEvent::Started { .. } => {
                 if let Some(crash) = run.last_crash(server) {
-                    crash.is_restarted = true;
+                    crash.data.note_restart(server);
                 }
             }
             _ => {}

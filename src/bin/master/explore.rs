@@ -61,9 +61,10 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
             tell(format_args!("notice: {notice}"));
         }
     }
-    if report.schedules == 0 && interruption.early_end().is_some() && !interruption.happened() {
+    let has_ended_early = interruption.early_end().is_some() && !report.broken_without_faults;
+    if has_ended_early && report.schedules == 0 && !interruption.happened() {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
-    } else if interruption.early_end().is_some() && arguments.shard.is_none() && report.schedules < report.seeds() {
+    } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
         let (next, last) = (report.first + report.schedules, report.last);
         tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }

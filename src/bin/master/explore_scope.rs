@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use serde_json::json;
-use splitbrain_core::base::{ToolError, Verdict};
+use splitbrain_core::base::{ToolError, Verdict, counted};
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_explore::{
     FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
     ServersUnderTest, StateView, file_name, search_scope,
@@ -28,18 +29,21 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     let report = |ScopeProgress { schedules, states, .. }| {
         progress.update(|_| vec![format!("so far: {states} states"), format!("{schedules} schedules")]);
     };
-    let outcome = search_scope(&ScopeSearch { scope, subject, jobs: arguments.jobs(), report: &report });
+    let (outcome, checks) = search_scope(&ScopeSearch { scope, subject, jobs: arguments.jobs(), report: &report });
     drop(progress);
     let found = match &outcome.end {
         ScopeEnd::Fails(found) => Some(saved(found, servers, &arguments.out)),
         ScopeEnd::Holds | ScopeEnd::Incomplete(_) => None,
     };
+    let checks = (outcome.verdict() == Verdict::Passed).then_some(&checks);
     print(match arguments.format {
         ReportFormat::Human => {
             let finding = found.as_ref().map(|found| text_of_finding("", found));
-            finding.unwrap_or_default() + &prose(&outcome.summary())
+            let load = counted(u64::from(scope.operations), "operation");
+            let grounds = checks.map(|checks| format!("evidence: {checks}; load: up to {load} in each schedule\n"));
+            finding.unwrap_or_default() + &prose(&outcome.summary()) + &grounds.unwrap_or_default()
         }
-        ReportFormat::Json => json_of(&outcome, found.as_ref()),
+        ReportFormat::Json => json_of(&outcome, found.as_ref(), checks),
     })?;
     Ok(match outcome.verdict() {
         Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
@@ -56,7 +60,11 @@ fn saved(found: &FailingSchedule, servers: ServersUnderTest, directory: &Path) -
     found
 }
 
-fn json_of(ScopeOutcome { scope, progress, end }: &ScopeOutcome, found: Option<&ReportedSchedule>) -> String {
+fn json_of(
+    ScopeOutcome { scope, progress, end }: &ScopeOutcome,
+    found: Option<&ReportedSchedule>,
+    checks: Option<&CheckCounts>,
+) -> String {
     let ScopeProgress { schedules, states, complete, is_narrowed } = progress;
     let (result, reason) = match end {
         ScopeEnd::Holds => ("holds", None),
@@ -65,7 +73,7 @@ fn json_of(ScopeOutcome { scope, progress, end }: &ScopeOutcome, found: Option<&
     };
     let object = json!({
         "scope": scope, "result": result, "reason": reason, "schedules": schedules, "states": states,
-        "complete": complete, "narrowed": is_narrowed, "found": found,
+        "complete": complete, "narrowed": is_narrowed, "found": found, "checks": checks,
     });
     format!("{object}\n")
 }

@@ -25,6 +25,9 @@ pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
 fn text_of(report: &SearchReport) -> String {
     let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found);
     let mut text: String = report.found.iter().map(with_seed).collect();
+    if report.broken_without_faults && !report.found.is_empty() {
+        text += &prose("failed: the script fails without any fault, so nothing was searched; fix this first\n");
+    }
     if !report.found_later.is_empty() {
         text.push_str("Shards that kept searching found more failures:\n\n");
         text.extend(report.found_later.iter().map(with_seed));
@@ -44,6 +47,9 @@ fn text_of(report: &SearchReport) -> String {
     }
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
+    }
+    if let Some(grounds) = report.grounds() {
+        text += &format!("evidence: {grounds}\n");
     }
     text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest)
 }

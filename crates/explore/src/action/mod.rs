@@ -12,7 +12,7 @@ use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span};
-use splitbrain_core::fault::StallCommand;
+use splitbrain_core::fault::{DiskFault, StallCommand};
 use splitbrain_sim::cluster::NodeSpec;
 use splitbrain_sim::experiment::{EachServes, ServiceGoal, Statement, joined_nodes};
 
@@ -88,6 +88,28 @@ impl Action {
             Self::Server(action) => action.undo().map(Self::Server),
             _ => None,
         }
+    }
+
+    /// Returns whether the search injects a fault with this action.
+    pub fn is_fault(&self) -> bool {
+        use LinkAction::{DropNext, DuplicateNext, HoldNext, Rate, ResetConnections};
+        use ServerAction::{Crash, CrashAt, Disk, Kill, Stop};
+        self.undo().is_some()
+            || matches!(
+                self,
+                Self::Link(DropNext(_) | HoldNext(_) | DuplicateNext { .. } | Rate { .. } | ResetConnections(_))
+                    | Self::Server(Crash(_) | CrashAt(..) | Kill(_) | Stop { .. })
+                    | Self::Server(Disk(_, DiskFault::Flip { .. } | DiskFault::Wipe))
+            )
+    }
+
+    /// Returns whether the action sets the speed of links or disks.
+    pub fn only_slows_down(&self) -> bool {
+        matches!(
+            self,
+            Self::Link(LinkAction::Delay { .. } | LinkAction::Rate { .. })
+                | Self::Server(ServerAction::Disk(_, DiskFault::Slow { .. }))
+        )
     }
 
     /// Returns the name of the command.

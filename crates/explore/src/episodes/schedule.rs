@@ -55,6 +55,8 @@ pub struct EpisodeRun<'e> {
     pub calibration: &'e Calibration,
     pub liveness: Liveness,
     pub seed: u64,
+    /// Without faults, the run only awaits the servers, and gives them the load of one episode.
+    pub has_faults: bool,
     pub observer: ActivityObserver,
 }
 
@@ -88,7 +90,8 @@ impl EpisodeRun<'_> {
             self.seed % SPARING_EVERY == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
         let spared: &[_] = if spares_servers { &[&PROCESSES, &POWER, &STOPS, &DISKS, &DATA_LOSS] } else { &[] };
         let (rate, clients) = (rng.one_of(&[200, 500]), if spares_servers { 20 } else { 8 });
-        let mut plan = with_workload(schedule, schedule.plan_for_seed(self.seed), rate, clients);
+        let plan = if self.has_faults { schedule.plan_for_seed(self.seed) } else { schedule.plan.with_seed(self.seed) };
+        let mut plan = with_workload(schedule, plan, rate, clients);
         plan.recovery = Some(Box::new(self.recovery(&mut rng)));
         run.plan.recovery.clone_from(&plan.recovery);
         let may_fail_reads = schedule.kinds.contains(&DISKS) && rng.one_in(2);
@@ -158,7 +161,7 @@ impl EpisodeRun<'_> {
             return EpisodeRecovery { limit, checks: Vec::new(), restarts_after_full_disk };
         };
         let mut checks = vec![Action::Probe(goal, limit)];
-        if self.liveness.of_majority {
+        if self.liveness.of_majority && self.has_faults {
             let minority = self.draw_minorities(rng);
             let mut majority = self.schedule.cluster.servers.clone();
             majority.retain(|server| !minority.contains(server));
@@ -217,12 +220,14 @@ impl EpisodeRun<'_> {
         {
             stage.perform(Action::Probe(goal, STARTUP_LIMIT.max(self.calibration.recovery_limit())))?;
         }
-        faults::draw_environment(stage)?;
-        let Some(faults) = FaultDeck::new(stage) else {
-            // The run warns that it had no fault.
-            stage.burst(100)?;
-            return stage.idle_to_end();
-        };
-        series::run(stage, faults, self.seed)
+        if self.has_faults {
+            faults::draw_environment(stage)?;
+            if let Some(faults) = FaultDeck::new(stage) {
+                return series::run(stage, faults, self.seed);
+            }
+        }
+        // The run warns that it had no fault.
+        stage.burst(100)?;
+        stage.idle_to_end()
     }
 }

@@ -91,10 +91,11 @@ impl ProgramSchedule {
         !faults_for(&self.cluster, &self.kinds).is_empty()
     }
 
-    /// Returns a word that names the files of findings.
+    /// Returns the name of the file for a finding of this seed.
     #[must_use]
-    pub fn name(&self) -> &str {
-        self.plan.generated_workload().map_or("script", |workload| &workload.name)
+    pub fn file_name(&self, seed: u64) -> String {
+        let word = self.plan.generated_workload().map_or("script", |workload| &workload.name);
+        format!("{word}-{seed}.txt")
     }
 
     /// Returns plans that only start the servers. If the search has stalls, they allow for them but have none.
@@ -173,6 +174,17 @@ impl ProgramSchedule {
         if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
+    /// Executes the plan with a wait in place of the faults of each slot.
+    #[cfg(feature = "processes")]
+    pub(crate) fn drive_without_faults(&self, run: &mut LiveRun, seed: u64) -> Result<(), RunEnd> {
+        let mut plan = self.plan.with_seed(seed);
+        self.draw_load(&mut plan, &mut Rng::new(Draw::of(seed).named("program")));
+        self.begin(run, &plan)?;
+        let slots = plan.windows.iter().flat_map(|window| &window.slots).filter(|slot| slot.time > Span(0));
+        let waits = slots.map(|slot| (slot.position, vec![Action::Wait(slot.time)])).collect();
+        run.perform_lines(&plan.with_faults(&waits).lines[plan.first_slot().position..])
+    }
+
     /// Draws the rate and the clients of a generated workload. The seeds of other plans depend on these draws too.
     fn draw_load(&self, plan: &mut Plan, rng: &mut Rng) {
         let workload = plan.generated_workload().cloned();
@@ -221,8 +233,9 @@ impl ProgramSchedule {
         {
             return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
         }
+        run.has_stalls = self.kinds.contains(&THREADS);
         if !self.kinds.has_only_stalls() {
-            run.early_judgments = run.runner.judgments();
+            run.begin_faults(self.kinds.has_network_faults());
         }
         Ok(())
     }

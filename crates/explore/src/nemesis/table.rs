@@ -300,6 +300,10 @@ impl FaultKinds {
         EPISODE_KINDS.iter().any(|kind| self.contains(kind))
     }
 
+    pub(crate) fn has_network_faults(&self) -> bool {
+        [&NETWORK, &RESETS, &PACKETS].iter().any(|kind| self.contains(kind))
+    }
+
     pub(crate) fn needs_disks(&self) -> bool {
         [&POWER, &DISKS, &DATA_LOSS].iter().any(|kind| self.contains(kind))
     }

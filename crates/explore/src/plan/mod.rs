@@ -116,6 +116,13 @@ impl Plan {
         plan
     }
 
+    /// Returns the seed of a compiled plan.
+    #[cfg(feature = "processes")]
+    pub(crate) fn seed(&self) -> u64 {
+        let Action::Seed(seed) = self.lines[0].action else { unreachable!("a compiled plan begins with its seed") };
+        seed
+    }
+
     /// Returns the services that the user's lines name.
     #[must_use]
     pub fn services(&self) -> NamedServices {
@@ -203,7 +210,7 @@ pub fn is_check(statement: &Statement, is_in_period: bool) -> bool {
     })
 }
 
-fn is_exec(statement: &Statement) -> bool {
+pub(crate) fn is_exec(statement: &Statement) -> bool {
     statement.command.phase == Phase::Operation && statement.action.operation().is_none()
 }
 

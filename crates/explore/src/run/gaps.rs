@@ -6,6 +6,7 @@
 //! 2. Schedules in which a check had nothing to examine are a warning, unless most schedules are undecided.
 //! 3. Any other gap counts as it is, even if only one schedule has it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
@@ -62,13 +63,24 @@ impl SearchGap {
         Some(Self { command, ..gap.into() })
     }
 
+    /// Returns the gap of one run, with the seed of that run.
+    pub(crate) fn of_seed(self, seed: u64) -> Self {
+        Self { seeds: [seed].into(), ..self }
+    }
+
+    /// Returns whether both gaps have the same cause.
+    #[cfg(feature = "processes")]
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+
     /// Returns what gaps with the same cause have in common. Their messages differ in nodes, keys and counts.
-    fn key(&self) -> impl Ord + '_ {
+    fn key(&self) -> (Reverse<Impact>, GapKind, &Option<String>, Option<String>) {
         let Self { gap, command, .. } = self;
         let needs_words = command.is_none()
             && (gap.may_follow_from_faults() || matches!(gap.kind, GapKind::HostFallback | GapKind::Sanitizer));
         let words = if needs_words { Some(gap.message.replace(|it: char| it.is_ascii_digit(), "")) } else { None };
-        (std::cmp::Reverse(gap.impact), gap.kind, command, words)
+        (Reverse(gap.impact), gap.kind, command, words)
     }
 }
 
@@ -100,7 +112,7 @@ impl GapTally {
         let mut keys = BTreeSet::new();
         for gap in gaps {
             if keys.insert(gap.key()) {
-                self.insert(&SearchGap { seeds: [seed].into(), ..gap.clone() });
+                self.insert(&gap.clone().of_seed(seed));
             }
         }
     }

@@ -16,6 +16,7 @@ use splitbrain_sim::experiment::{
 
 use crate::action::{Action, script_of};
 use crate::plan::{Plan, PlanLine};
+use crate::run::load::LoadObserver;
 
 /// The name of a schedule in messages.
 pub(crate) const SCRIPT_NAME: &str = "schedule";
@@ -57,6 +58,10 @@ pub struct LiveRun {
     pub(crate) supports_power_loss: bool,
     /// Whether all servers run under the supervisor, in virtual time.
     pub(crate) is_supervised: bool,
+    /// Whether the search stalls threads.
+    pub(crate) has_stalls: bool,
+    /// The observer of the load, in a random schedule.
+    pub(super) load: Option<LoadObserver>,
     /// What the generator has done, for the tally.
     pub(super) events: BTreeMap<String, u64>,
 }
@@ -72,6 +77,8 @@ impl LiveRun {
             early_judgments: 0,
             supports_power_loss: false,
             is_supervised: false,
+            has_stalls: false,
+            load: None,
             events: BTreeMap::new(),
         }
     }
@@ -80,6 +87,15 @@ impl LiveRun {
     #[must_use]
     pub fn cluster(&self) -> &SimulatedCluster {
         self.runner.cluster()
+    }
+
+    /// Notes that the first fault window begins. The checks so far say nothing about the faults, and neither do the
+    /// commands that have ended, whenever the script collects their results.
+    pub(crate) fn begin_faults(&mut self, has_network_faults: bool) {
+        self.early_judgments = self.runner.judgments() + self.runner.uncollected_commands();
+        if let Some(load) = &self.load {
+            load.note_first_window(self.runner.unawaited_lines(), has_network_faults);
+        }
     }
 
     /// Counts something that the generator has done.
@@ -106,6 +122,9 @@ impl LiveRun {
     /// If the run takes no further lines.
     pub fn perform_line(&mut self, line: PlanLine) -> Result<(), RunEnd> {
         let text = line.to_string();
+        if let Some(load) = &self.load {
+            load.note_line(self.plan.lines.len(), &line);
+        }
         self.plan.lines.push(line);
         let statement = parse(&mut self.parser, self.plan.lines.len(), &text)?;
         self.may_flood |= may_flood(&statement);

@@ -1,9 +1,11 @@
 //! Executes one script, or the lines that a driver chooses, and returns the failure of the run.
 
+mod effects;
 pub mod failure;
 pub mod gaps;
 mod headline;
 pub mod live;
+pub mod load;
 pub mod panics;
 pub mod server_invariant;
 pub mod states;
@@ -25,9 +27,10 @@ use crate::run::failure::{FailureCause, FirstFailure, KIND_PANIC, RunFailure};
 use crate::run::gaps::SearchGap;
 use crate::run::headline::HeadlineRecorder;
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
+use crate::run::load::{LoadCounts, LoadGaps, LoadObserver};
 use crate::run::panics::catch_quietly;
 use crate::run::states::{StateCode, StateObserver};
-use crate::run::tally::{AssertionTally, Tally};
+use crate::run::tally::{AssertionTally, SearchEvidence, Tally};
 use crate::run::traffic::TrafficObserver;
 use crate::switches::SearchSwitches;
 
@@ -81,6 +84,10 @@ pub struct ScheduleOutcome {
     pub tally: Tally,
     /// What the run could not test. A search adds it to the tally, with the seed.
     pub gaps: Vec<SearchGap>,
+    /// Whether one of the script's own checks could not decide.
+    pub is_undecided: bool,
+    /// What is wrong with the load, if this run had no faults.
+    pub load: LoadGaps,
     /// Whether a program ran in real time, so that the run may not repeat.
     pub uses_wall_clock: bool,
     /// Whether `--faults power` applies to the servers of a program.
@@ -169,23 +176,29 @@ impl RunConfig {
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
         let assertions = &runner.cluster().assertions;
-        let is_unjudged = failure.is_none() && runner.judgments() == early_judgments && !assertions.can_fail();
+        let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
         // With state machines the search also chooses the operations, so a user has no remedy.
         if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
             gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
+        let evidence = Some(SearchEvidence {
+            checks: runner.checks().clone(),
+            has_assertions: assertions.can_fail(),
+            load: LoadCounts::default(),
+        });
         let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
         let assertions =
             assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
-        let tally = Tally { events, checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
+        let tally = Tally { events, checks, unjudged, assertions: assertions.collect(), evidence, ..Tally::default() };
         ScheduleOutcome {
             plan,
             failure,
             steps,
             tally,
             gaps,
+            is_undecided: runner.verdict() == Verdict::Undecided,
             uses_wall_clock,
             supports_power_loss,
             is_supervised,
@@ -197,10 +210,15 @@ impl RunConfig {
     /// Executes a random schedule, whose lines `driver` chooses.
     pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
-        let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
+        let load = LoadObserver::default();
+        let observers: [Box<dyn Observer>; 3] =
+            [Box::new(traffic.clone()), Box::new(states.clone()), Box::new(load.clone())];
         let mut has_disks = false;
+        let mut has_fault = false;
         let mut drive = |run: &mut LiveRun| {
+            run.load = Some(load.clone());
             let end = driver(run, traffic.clone());
+            has_fault = traffic.has_fault(run);
             let cluster = run.cluster();
             has_disks = cluster.node_names().iter().any(|node| cluster.has_program_disk(*node));
             end
@@ -210,11 +228,13 @@ impl RunConfig {
             outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_DISK_CALL).into());
         }
         // In real time, packets are not events.
-        if !outcome.uses_wall_clock && !traffic.has_fault() {
+        if !outcome.uses_wall_clock && !has_fault {
             outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_FAULT).into());
         }
         traffic.count_into(&mut outcome.tally);
-        ScheduleOutcome { states: states.take(), ..outcome }
+        outcome.gaps.extend(load.warnings());
+        outcome.tally.evidence.get_or_insert_default().load = load.counts();
+        ScheduleOutcome { states: states.take(), load: load.gaps_without_faults(), ..outcome }
     }
 }
 

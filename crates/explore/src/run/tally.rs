@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::wire::assertion::AssertionKind;
 
 use crate::run::gaps::GapTally;
+use crate::run::load::LoadCounts;
 
 /// How many types of messages a tally lists at most. A program may invent any number of types.
 pub(super) const MAX_TYPES: usize = 64;
@@ -35,6 +37,36 @@ pub struct Tally {
     /// What the schedules could not test.
     #[serde(default, skip_serializing_if = "GapTally::is_empty")]
     pub gaps: GapTally,
+    /// What a pass rests on. Reports of earlier releases do not have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<SearchEvidence>,
+}
+
+/// The checks and the load of some schedules.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchEvidence {
+    /// The results of all checks.
+    pub checks: CheckCounts,
+    /// Whether programs have checked assertions that can fail.
+    pub has_assertions: bool,
+    /// The load, and how much of it has met the faults.
+    pub load: LoadCounts,
+}
+
+impl SearchEvidence {
+    fn add(&mut self, other: &Self) {
+        self.checks.add(&other.checks);
+        self.has_assertions |= other.has_assertions;
+        self.load.add(other.load);
+    }
+}
+
+/// Writes `16 checks held; load: 40 operations, 31 during faults`.
+impl Display for SearchEvidence {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let assertions = if self.has_assertions { ", no assertion failed" } else { "" };
+        write!(f, "{}{assertions}; {}", self.checks, self.load)
+    }
 }
 
 /// How often an assertion has held.
@@ -88,6 +120,9 @@ impl Tally {
         }
         self.unjudged += other.unjudged;
         self.gaps.add(&other.gaps);
+        if let Some(evidence) = &other.evidence {
+            self.evidence.get_or_insert_default().add(evidence);
+        }
         for (message, AssertionTally { kind, schedules }) in &other.assertions {
             let none = AssertionTally { kind: *kind, schedules: 0 };
             self.assertions.entry(message.clone()).or_insert(none).schedules += schedules;

@@ -15,6 +15,8 @@ use splitbrain_core::trace::{
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::program_disk::DiskOperation;
 
+use crate::run::effects::FaultEffects;
+use crate::run::live::LiveRun;
 use crate::run::tally::{MAX_TYPES, Tally, TypeTally};
 
 /// How long after a message the death of its sender or recipient counts as one at that message.
@@ -84,8 +86,7 @@ struct TrafficNotes {
     /// Messages that end the wait too, by sender and type.
     also_awaited: Vec<(NodeName, TypeIndex)>,
     is_reached: bool,
-    /// Whether a fault has hit a message or a node.
-    has_fault: bool,
+    effects: FaultEffects,
     has_disk_call: bool,
 }
 
@@ -144,9 +145,9 @@ impl TrafficObserver {
         (0..notes.types.len()).filter(|question| notes.types[*question].reactions.contains(&answer)).collect()
     }
 
-    /// Returns whether a fault has had an effect.
-    pub(crate) fn has_fault(&self) -> bool {
-        self.0.borrow().has_fault
+    /// Returns whether a fault that the search has added to this run has had an effect.
+    pub(crate) fn has_fault(&self, run: &LiveRun) -> bool {
+        self.0.borrow().effects.include_one_of_search(run)
     }
 
     /// Returns whether a program has used its simulated disk.
@@ -165,8 +166,7 @@ impl TrafficObserver {
 impl Observer for TrafficObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
-        notes.has_fault |= is_effect_of_fault(event);
-        notes.has_fault |= matches!(event, Event::Node(_, NodeEvent::DiskCall(call)) if call.fault.is_some());
+        notes.effects.note(event);
         notes.has_disk_call |= matches!(event, Event::Node(_, NodeEvent::DiskCall(_)));
         match event {
             Event::Node(node, event) => notes.note_node(header.at, *node, event),
@@ -198,11 +198,6 @@ impl Observer for TrafficObserver {
     fn interests(&self) -> &'static [Interest] {
         &[Interest::Measures]
     }
-}
-
-fn is_effect_of_fault(event: &Event<'_>) -> bool {
-    use NodeEvent::{ClockFault, Died, Paused, Stalled};
-    matches!(event, Event::Message(..) | Event::Node(_, Died { .. } | Paused | Stalled(_) | ClockFault(_)))
 }
 
 impl TrafficNotes {

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Offset, Span, SystemError, Time};
+use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::fault::ClockFault;
 use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, NodeEvent, Observer, ServerActivity};
 use splitbrain_core::wire::ServerRole;
@@ -205,9 +206,14 @@ impl ScopeSubject<'_> {
         self.servers.protocol.consistency == Consistency::Consensus
     }
 
-    /// Executes a schedule, with the invariants. Returns whether a check of the servers had something to judge.
-    pub(super) fn judge(&self, scope: Scope, path: &[Transition], epilogue: Epilogue) -> Result<bool, FailedScript> {
-        let mut is_judged = false;
+    /// Executes a schedule, with the invariants. Returns its checks, if one of the servers had something to judge.
+    pub(super) fn judge(
+        &self,
+        scope: Scope,
+        path: &[Transition],
+        epilogue: Epilogue,
+    ) -> Result<Option<CheckCounts>, FailedScript> {
+        let mut checks = None;
         let mut driver = |run: &mut LiveRun| {
             run.announce([&Action::VerifyAll])?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
@@ -220,7 +226,7 @@ impl ScopeSubject<'_> {
                 Epilogue::Verify => {
                     (self.at_end)(writer.run);
                     writer.end()?;
-                    is_judged = run.runner.judgments() > 0;
+                    checks = (run.runner.judgments() > 0).then(|| run.runner.checks().clone());
                     Ok(())
                 }
                 Epilogue::Nothing => Err(RunEnd::Abandoned),
@@ -228,7 +234,7 @@ impl ScopeSubject<'_> {
         };
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
         let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(is_judged), |failure| Err((Box::new(plan), failure)))
+        failure.map_or(Ok(checks), |failure| Err((Box::new(plan), failure)))
     }
 
     /// Executes a script as a user would, with the invariants.

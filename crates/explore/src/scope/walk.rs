@@ -5,7 +5,10 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use splitbrain_core::checks::CheckCounts;
 
 use crate::plan::Plan;
 use crate::run::failure::FailureCause;
@@ -37,19 +40,22 @@ pub struct ScopeSearch<'s> {
     pub report: &'s dyn Fn(ScopeProgress),
 }
 
-/// Searches a scope until a schedule fails, or until all hold.
-pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
+/// Searches a scope until a schedule fails, or until all hold. In that case, also returns the checks of the schedules.
+pub fn search_scope(search: &ScopeSearch<'_>) -> (ScopeOutcome, CheckCounts) {
     let mut progress = ScopeProgress::default();
     let result = Walk::begin(search).and_then(|(mut walk, first)| {
         let result = walk.visit_all(&first);
         progress = walk.progress;
         result?;
         let needs_evidence = search.subject.servers.switches.checks_servers() && search.subject.invariants.is_empty();
-        let is_vacuous = needs_evidence && !walk.has_judged.into_inner();
-        if is_vacuous { Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())) } else { Ok(()) }
+        match walk.checks.into_inner().expect("no thread panics with it") {
+            None if needs_evidence => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
+            checks => Ok(checks.unwrap_or_default()),
+        }
     });
+    let checks = result.as_ref().ok().cloned().unwrap_or_default();
     let end = match result {
-        Ok(()) => ScopeEnd::Holds,
+        Ok(_) => ScopeEnd::Holds,
         Err(Halt::Incomplete(reason)) => ScopeEnd::Incomplete(reason),
         Err(Halt::Failed((_, failure))) if failure.cause == FailureCause::InvalidScript => {
             ScopeEnd::Incomplete(failure.text)
@@ -62,7 +68,7 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
             ScopeEnd::Fails(found.shrunk_against_correct_servers(subject.servers, subject.interruption, &run).into())
         }
     };
-    ScopeOutcome { scope: search.scope, progress, end }
+    (ScopeOutcome { scope: search.scope, progress, end }, checks)
 }
 
 /// The reason why a walk ends before its last state.
@@ -97,8 +103,8 @@ struct Walk<'w> {
     /// Whether the path has a combination that no collected schedule has.
     has_unchecked_state: bool,
     batch: Vec<(Vec<Transition>, Epilogue)>,
-    /// Whether a check of the servers had something to judge in any schedule.
-    has_judged: AtomicBool,
+    /// The checks of the schedules in which one of the servers had something to judge, if there were any.
+    checks: Mutex<Option<CheckCounts>>,
     progress: ScopeProgress,
 }
 
@@ -130,7 +136,7 @@ impl<'w> Walk<'w> {
             combinations: BTreeSet::new(),
             has_unchecked_state: false,
             batch: Vec::new(),
-            has_judged: AtomicBool::new(false),
+            checks: Mutex::default(),
             progress: ScopeProgress::default(),
         };
         Ok((walk, first))
@@ -339,11 +345,13 @@ impl Walk<'_> {
     fn execute_batch(&mut self) -> Result<(), Halt> {
         let ScopeSearch { scope, subject, jobs, .. } = *self.search;
         let (batch, next) = (std::mem::take(&mut self.batch), AtomicUsize::new(0));
-        let has_judged = &self.has_judged;
+        let all_checks = &self.checks;
         let halt_at = |(path, epilogue): &(Vec<Transition>, Epilogue)| match subject.judge(scope, path, *epilogue) {
             Err(failed) => Some(Halt::Failed(failed)),
-            Ok(is_judged) => {
-                has_judged.fetch_or(is_judged, Ordering::Relaxed);
+            Ok(checks) => {
+                if let Some(checks) = checks {
+                    all_checks.lock().expect("no thread panics with it").get_or_insert_default().add(&checks);
+                }
                 // The run may have been ended early, and proves nothing then.
                 subject.interruption.early_end().map(|_| Halt::out_of_time())
             }

@@ -1,8 +1,10 @@
-//! A whole search as `master explore` runs it: executes the seeds, and shrinks, confirms and saves each failure.
+//! A whole search as `master explore` runs it: runs a script without faults, executes the seeds, and shrinks, confirms
+//! and saves each failure.
 //!
 //! Deliberately missing: printing. The caller gets [events](CampaignEvent) and a report.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{SystemError, ToolError};
@@ -13,8 +15,10 @@ use splitbrain_sim::cluster::Interruption;
 use crate::nemesis::machines::draw_schedule;
 use crate::nemesis::program::ProgramSchedule;
 use crate::run::failure::FailureCause;
+use crate::run::gaps::SearchGap;
 use crate::run::tally::Tally;
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
+use crate::search::baseline::Baseline;
 use crate::search::coverage::Coverage;
 use crate::search::processes::{ProgramRunner, is_same_on_processes};
 use crate::search::program::ProgramSearch;
@@ -94,11 +98,35 @@ impl Campaign<'_> {
     /// # Errors
     /// A schedule fails for a reason that is not a finding.
     pub fn run(&self) -> Result<(SearchReport, bool), SearchError> {
+        // The schedules of built-in protocols have no script, and no load whose failure is excused.
+        let SearchSubject::Program(search) = self.subject else { return self.search_seeds(&[]) };
+        // A thread that starts processes is bound to one CPU together with them, and so are the threads that it starts.
+        let baseline = || -> Result<_, SearchError> {
+            let empty =
+                SearchReport::new(SearchedPart::release(), self.part.clone(), 0, Vec::new(), Coverage::default());
+            let baseline = search.run_baseline(&self.program_runner()?);
+            Ok(match baseline {
+                Baseline::Searchable(gaps) => ControlFlow::Continue(gaps),
+                Baseline::Undecided(_) if self.is_over() => ControlFlow::Continue(Vec::new()),
+                Baseline::Undecided(gaps) => ControlFlow::Break(empty.undecided_without_faults(gaps)),
+                Baseline::Failed(found) => {
+                    ControlFlow::Break(empty.failed_without_faults(self.keep_without_faults(&found, search)?))
+                }
+            })
+        };
+        match std::thread::scope(|scope| scope.spawn(baseline).join()).expect("panics are caught within it")? {
+            ControlFlow::Continue(gaps) => self.search_seeds(&gaps),
+            ControlFlow::Break(report) => Ok((report, false)),
+        }
+    }
+
+    /// Executes the seeds. Each schedule gets `common_gaps`.
+    fn search_seeds(&self, common_gaps: &[SearchGap]) -> Result<(SearchReport, bool), SearchError> {
         let options = Search {
             seeds: self.part.seeds,
             jobs: self.jobs,
             findings: self.part.findings,
-            runner: &|worker| self.schedule_runner(worker),
+            runner: &|worker| self.schedule_runner(worker, common_gaps),
             keep: &|found| self.keep(found),
             is_over: &|| self.is_over(),
         };
@@ -122,7 +150,7 @@ impl Campaign<'_> {
         self.interruption.early_end().is_some()
     }
 
-    fn schedule_runner(&self, worker: usize) -> ScheduleRunner<'_> {
+    fn schedule_runner<'r>(&'r self, worker: usize, common_gaps: &'r [SearchGap]) -> ScheduleRunner<'r> {
         let search = match self.subject {
             SearchSubject::Protocol(servers) => {
                 return Box::new(|seed| draw_schedule(seed, *servers, self.interruption, &|_| None));
@@ -134,7 +162,11 @@ impl Campaign<'_> {
                 let processes = if self.jobs > 1 { processes.for_worker(worker) } else { processes };
                 let runner =
                     ProgramRunner::new(processes.with_idle_nodes().quoting_errors(), directory, self.interruption);
-                Box::new(move |seed| search.run_seed(&runner, seed))
+                Box::new(move |seed| {
+                    let mut outcome = search.run_seed(&runner, seed);
+                    outcome.gaps.extend_from_slice(common_gaps);
+                    outcome
+                })
             }
             Err(error) => {
                 let outcome = ScheduleOutcome::from(error);
@@ -172,33 +204,52 @@ impl Campaign<'_> {
                 if let Some(caveat) = search.caveat(&found) {
                     self.warn(format!("seed {seed}: {caveat}"));
                 }
-                (format!("{}-{seed}.txt", search.schedule.name()), None)
+                (search.schedule.file_name(seed), None)
             }
         };
+        Ok(self.save(found, &name, repeated, plant))
+    }
+
+    /// Saves the script of a run that has failed without faults. There is nothing to shrink.
+    fn keep_without_faults(
+        &self,
+        found: &Counterexample,
+        search: &ProgramSearch,
+    ) -> Result<ReportedSchedule, SearchError> {
+        check_is_finding(found)?;
+        self.check_startup(found, &search.schedule)?;
+        let name = search.schedule.file_name(found.seed);
+        Ok(self.save(found.completed_without_faults(&search.schedule), &name, None, None))
+    }
+
+    fn save(
+        &self,
+        found: Counterexample,
+        name: &str,
+        repeated: Option<FailureCount>,
+        plant: Option<&'static str>,
+    ) -> ReportedSchedule {
+        let seed = found.seed;
         let (kills_program, is_debuggable) = (kills_program(&found.plan), found.failure.is_debuggable);
         let mut reported =
             ReportedSchedule { repeated, kills_program, is_debuggable, ..ReportedSchedule::new(found.into(), plant) };
-        if let Err(error) = reported.save(self.out, Path::new(&name)) {
+        if let Err(error) = reported.save(self.out, Path::new(name)) {
             self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }
-        Ok(reported)
+        reported
     }
 
     fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), SearchError> {
-        match (found.failure.cause, self.subject) {
-            (FailureCause::InvalidScript, _) => Err(SearchError::Invalid(found.failure.text)),
-            (FailureCause::Environment, _) => {
-                let source = io::Error::other(found.failure.text);
-                Err(SystemError { attempt: "run a schedule".to_owned(), source }.into())
-            }
-            (_, SearchSubject::Protocol(servers)) => {
+        check_is_finding(&found)?;
+        match self.subject {
+            SearchSubject::Protocol(servers) => {
                 let shorter = found.shrunk_against_correct_servers(*servers, self.interruption, &|plan| {
                     (self.notify)(CampaignEvent::Attempt);
                     run_schedule(&plan.to_string(), *servers, self.interruption).failure
                 });
                 Ok((shorter, None))
             }
-            (_, SearchSubject::Program(search)) => {
+            SearchSubject::Program(search) => {
                 self.check_startup(&found, &search.schedule)?;
                 (self.notify)(CampaignEvent::Shrinking(&found));
                 Ok(self.shrink_for_program(&found, search)?)
@@ -267,5 +318,17 @@ impl Campaign<'_> {
             Ok(_) => {}
             Err(error) => self.warn(error.to_string()),
         }
+    }
+}
+
+/// Returns an error if the servers are not to blame for a failure.
+fn check_is_finding(found: &Counterexample) -> Result<(), SearchError> {
+    let text = found.failure.text.clone();
+    match found.failure.cause {
+        FailureCause::InvalidScript => Err(SearchError::Invalid(text)),
+        FailureCause::Environment => {
+            Err(SystemError { attempt: "run a schedule".to_owned(), source: io::Error::other(text) }.into())
+        }
+        _ => Ok(()),
     }
 }

@@ -1,6 +1,8 @@
 //! Executes schedules in the order of their seeds, on all CPUs, until enough of them have failed.
 
 #[cfg(feature = "processes")]
+mod baseline;
+#[cfg(feature = "processes")]
 pub mod campaign;
 #[cfg(feature = "processes")]
 pub mod coverage;

@@ -15,6 +15,7 @@ use crate::nemesis::table::DISKS;
 use crate::run::ScheduleOutcome;
 use crate::run::failure::FailureCause;
 use crate::run::gaps::SearchGap;
+use crate::search::baseline::Baseline;
 use crate::search::processes::ProgramRunner;
 use crate::shrink::Counterexample;
 
@@ -95,6 +96,20 @@ impl ProgramSearch {
         })
     }
 
+    /// Executes the script without faults.
+    pub(super) fn run_baseline(&self, runner: &ProgramRunner) -> Baseline {
+        let schedule = &self.schedule;
+        Baseline::of(schedule.plan.seed(), &|seed| {
+            // Episodes wait until the servers have formed, and set the pace of a workload.
+            if schedule.kinds.needs_episodes() && schedule.plan.has_steered_workload() {
+                return self.drive_episodes(runner, seed, false);
+            }
+            runner.confirm_on_new_processes(&mut |config| {
+                config.draw(&|run, _| schedule.drive_without_faults(run, seed), None)
+            })
+        })
+    }
+
     /// Executes the runs of a seed until one fails.
     pub(super) fn run_seed(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
         let schedule = &self.schedule;
@@ -127,11 +142,15 @@ impl ProgramSearch {
     }
 
     fn run_episodes(&self, runner: &ProgramRunner, seed: u64) -> ScheduleOutcome {
+        self.drive_episodes(runner, seed, true)
+    }
+
+    fn drive_episodes(&self, runner: &ProgramRunner, seed: u64, has_faults: bool) -> ScheduleOutcome {
         let (schedule, liveness) = (&self.schedule, self.liveness);
         let calibration = self.calibration(runner);
         let outcome = runner.confirm_on_new_processes(&mut |config| {
             let observer = ActivityObserver::knowing(&calibration.activity);
-            let episodes = EpisodeRun { schedule, calibration, liveness, seed, observer: observer.clone() };
+            let episodes = EpisodeRun { schedule, calibration, liveness, seed, has_faults, observer: observer.clone() };
             config.draw(&|run, traffic| episodes.drive(run, traffic), Some(Box::new(observer)))
         });
         log::trace!(target: SEARCH, "seed {seed} has run:\n{}", outcome.plan);
@@ -165,16 +184,22 @@ fn joined(mut first: ScheduleOutcome, mut second: ScheduleOutcome) -> ScheduleOu
     if second.steps == 0 && second.failure.is_none() {
         return first;
     }
-    for kind in [GapKind::NoEvidence, GapKind::NoEffect] {
-        let is_of_kind = |it: &SearchGap| it.gap.kind == kind;
-        if !first.gaps.iter().any(is_of_kind) || !second.gaps.iter().any(is_of_kind) {
-            first.gaps.retain(|it| !is_of_kind(it));
-            second.gaps.retain(|it| !is_of_kind(it));
-        }
-    }
-    second.gaps.splice(..0, first.gaps);
+    let of_first = first.gaps.iter().filter(|gap| is_gap_of_seed(gap, &second.gaps));
+    let of_second = second.gaps.iter().filter(|gap| is_gap_of_seed(gap, &first.gaps));
+    second.gaps = of_first.chain(of_second).cloned().collect();
     second.tally.add_run(&first.tally);
     second.states.append(&mut first.states);
     second.steps += first.steps;
     second
+}
+
+/// Returns whether a gap of one run remains, given those of the seed's other run.
+fn is_gap_of_seed(one: &SearchGap, others: &[SearchGap]) -> bool {
+    match one.gap.kind {
+        GapKind::NoEvidence | GapKind::NoEffect if one.gap.is_undecided() => {
+            others.iter().any(|other| other.gap.kind == one.gap.kind && other.gap.is_undecided())
+        }
+        GapKind::NoEvidence | GapKind::NoEffect => others.iter().any(|other| other.is_like(one)),
+        _ => true,
+    }
 }

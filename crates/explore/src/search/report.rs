@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::{Shard, Verdict};
+use splitbrain_core::base::{Shard, Verdict, counted};
 use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::wire::Digest;
 use splitbrain_protocols::PROTOCOLS;
@@ -55,6 +55,10 @@ pub struct SearchReport {
     /// How many schedules each shard has tried. Empty unless some shards ended early.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules_of_shards: Vec<u64>,
+    /// Whether the script has failed, or had no evidence, in a run without faults. No schedule was tried then, and
+    /// [`Self::found`] or [`Self::gaps`] are about that run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub broken_without_faults: bool,
     /// The schedules that failed, sorted by seed.
     pub found: Vec<ReportedSchedule>,
     /// Schedules after the last finding that was asked for. Shards find these if they get further than one machine
@@ -92,6 +96,9 @@ pub enum UndecidedSearch {
     /// Checks rest on [gaps](SearchReport::gaps).
     #[error("not every schedule could be decided; to repeat one, add `--seeds SEED`")]
     Gaps,
+    /// The script is [broken without faults](SearchReport::broken_without_faults).
+    #[error("the script has no evidence even without faults, so nothing was searched")]
+    NoEvidenceWithoutFaults,
 }
 
 /// A schedule that failed.
@@ -211,6 +218,16 @@ impl SearchReport {
         .with_digest()
     }
 
+    /// Turns an empty report into that of a script that has failed without faults.
+    pub(super) fn failed_without_faults(self, found: ReportedSchedule) -> Self {
+        Self { broken_without_faults: true, found: vec![found], ..self }.with_digest()
+    }
+
+    /// Turns an empty report into that of a script that has had no evidence without faults.
+    pub(super) fn undecided_without_faults(self, gaps: Vec<SearchGap>) -> Self {
+        Self { broken_without_faults: true, undecided: Some(UndecidedSearch::NoEvidenceWithoutFaults), gaps, ..self }
+    }
+
     /// Adds what has happened in the schedules, unless the search has ended with its findings.
     #[must_use]
     pub fn with_tally(self, tally: Tally) -> Self {
@@ -234,11 +251,19 @@ impl SearchReport {
     /// Returns the verdict, if warnings are allowed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
+        let is_judged = self.tried.as_ref().is_some_and(|tally| tally.unjudged < self.schedules);
         match self.undecided {
-            _ if !self.found.is_empty() => Verdict::Failed,
-            Some(_) => Verdict::Undecided,
-            None => Verdict::Passed,
+            _ if !self.found.is_empty() || !self.found_later.is_empty() => Verdict::Failed,
+            None if is_judged => Verdict::Passed,
+            None | Some(_) => Verdict::Undecided,
         }
+    }
+
+    /// Returns what the search rests on, if it has passed: `8 seeds, 16 checks held; load: …`.
+    #[must_use]
+    pub fn grounds(&self) -> Option<String> {
+        let evidence = self.tried.as_ref()?.evidence.as_ref()?;
+        (self.verdict() == Verdict::Passed).then(|| format!("{}, {evidence}", counted(self.schedules, "seed")))
     }
 
     /// Returns how many seeds were to be tried.
@@ -406,6 +431,12 @@ fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &Search
 
 /// Joins the results of all shards, given in the order of the shards.
 fn joined(shards: &[SearchReport]) -> SearchReport {
+    if let Some(broken) = shards.iter().filter(|shard| shard.broken_without_faults).max_by_key(|it| it.verdict()) {
+        // Each shard has made the same run. Only in real time, others may have got further.
+        let searched = shards.iter().filter(|shard| !shard.broken_without_faults);
+        let found_later = searched.flat_map(|shard| shard.found.iter().cloned()).collect();
+        return SearchReport { shard: None, found_later, ..broken.clone() }.with_digest();
+    }
     let mut found: Vec<_> = shards.iter().flat_map(|shard| shard.found.iter().cloned()).collect();
     found.sort_by_key(|found| found.seed);
     let mut coverage = Coverage::default();

@@ -11,7 +11,7 @@ use splitbrain_core::base::{NamedService, NodeName, Span};
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
-use splitbrain_script::{CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
+use splitbrain_script::{Claim, CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
 
 use crate::cluster::{NodeSpec, RequestKinds, RunError};
 use crate::experiment::state::{Experiment, Settings};
@@ -94,6 +94,8 @@ pub struct CommandFacts<'c> {
     /// Whether the result of this check comes after the command: at the end of a workload, or from a golden file. Any
     /// other check is undecided if it ends without a result.
     pub is_decided_later: bool,
+    /// The condition that it checks, if it is `expect`.
+    pub claim: Option<&'c Claim>,
     /// The protocols for which it declares the script to be valid. Servers run the first one.
     pub protocols: &'c [&'static Protocol],
     /// The seed that it sets.

@@ -13,7 +13,7 @@ use crate::experiment::state::{CheckOutcome, Experiment, HeldExit, WorkloadRun};
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let is_fault = is_fault(statement);
-    experiment.fault_periods.have_faults |= is_fault && experiment.fault_periods.is_open;
+    experiment.node_commands.may_excuse_load |= experiment.fault_periods.is_open && is_fault && !only_heals(statement);
     let facts = statement.action.facts();
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
@@ -40,6 +40,11 @@ pub fn is_fault(statement: &Statement) -> bool {
     // `when` is listed with the faults of messages, but only its nested command can be one.
     matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
         && statement.command.nested.is_none()
+}
+
+/// Returns whether a command can only end faults, so that it explains no failure.
+fn only_heals(statement: &Statement) -> bool {
+    ["heal", "mend", "network", "createConnection", "release", "deliver", "resume"].contains(&statement.command.name)
 }
 
 /// Restores broken connections whose links are no longer cut. This runs after every command, because several commands

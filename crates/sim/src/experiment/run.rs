@@ -1,5 +1,6 @@
 //! Executes the commands of a script, one after the other, on an [`Experiment`].
 
+mod activity;
 mod reruns;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,6 +157,9 @@ pub struct ScriptOutcome {
     /// How many workloads were undecided only because no write was acknowledged.
     #[serde(skip)]
     pub unacknowledged_workloads: u64,
+    /// How many commands have failed because of a crash at a call.
+    #[serde(skip)]
+    pub failures_excused_by_crash: u64,
 }
 
 impl ScriptOutcome {
@@ -593,6 +597,7 @@ impl Runner {
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,
+            failures_excused_by_crash: self.experiment.reports.failures_excused_by_crash,
         };
         match result {
             Ok(()) => {

@@ -101,9 +101,6 @@ pub struct Experiment {
 pub struct FaultPeriods {
     /// Whether the current command is in a period.
     pub is_open: bool,
-    /// Whether a command in any period so far has changed servers, links or messages. Until then, nothing excuses a
-    /// failure.
-    pub have_faults: bool,
 }
 
 /// A program has exited while it responded to a typed line.

@@ -3,7 +3,7 @@
 //! One command may put a fault in force on many links. The fault is over when it is in force on no link any more. If it
 //! has had no effect on any message by then, or by the end of the run, there is a warning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::fault::{LinkFault, UnusedFault};
@@ -36,6 +36,8 @@ pub(crate) struct FaultRegistry {
     in_force: BTreeMap<u64, FaultEffects>,
     /// The warnings about faults that are over and had no effect, until [`FaultRegistry::take_unused`].
     unused: Vec<UnusedFault>,
+    /// The lines of the commands whose faults have had an effect on a link.
+    effective_lines: BTreeSet<usize>,
 }
 
 /// The number of a command, the kind of its fault, a link, and 1 if the fault has begun there or -1 if it was cleared.
@@ -118,14 +120,20 @@ impl FaultRegistry {
 
     /// Records that a command's fault decided about a message, and whether it had an effect on it.
     pub fn count_message(&mut self, id: FaultId, has_effect: bool) {
-        let effects = self.effects(id);
-        effects.decided += 1;
-        effects.effects += u64::from(has_effect);
+        self.effects(id).decided += 1;
+        self.count_effect(id, u64::from(has_effect));
     }
 
     /// Records a number of effects of a command's fault.
     pub fn count_effect(&mut self, id: FaultId, times: u64) {
         self.effects(id).effects += times;
+        if times > 0 {
+            self.effective_lines.insert(id.line);
+        }
+    }
+
+    pub fn effective_lines(&self) -> &BTreeSet<usize> {
+        &self.effective_lines
     }
 
     /// Records an effect of a command apart from its effects on links. Does nothing if no fault of the command is in

@@ -32,7 +32,7 @@ use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, tim
 
 Exit codes:
   0    no schedule failed a check
-  1    at least one schedule failed a check
+  1    at least one schedule failed a check, or the script fails without faults
   2    invalid script or options, or the program under test failed to start
   4    system error
   5    undecided: no schedule ran to completion, most had nothing to check, or

@@ -144,6 +144,7 @@ impl Command for Expect {
         };
         CommandFacts {
             needs,
+            claim: Some(&self.that.claim),
             may_precede_expected_exit: true,
             leader_use: self.that.claim.is_about_leaders().then_some(LeaderUse::Expectation),
             ..CommandFacts::default()

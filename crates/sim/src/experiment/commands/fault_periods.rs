@@ -38,8 +38,9 @@ impl Command for MarkFaults {
                       run. It then heals the network and restarts the servers that it killed, so the following lines \
                       are the checks. Outside a search, no faults are injected or healed, and `nemesis for TIME` is the \
                       same as `wait TIME`. In any run, the lines between `nemesis begin` and `nemesis end` are load: a \
-                      line that is typed at a console does not wait for the program, and once a period has had a \
-                      fault, an `exec` that was started in a period may fail. `expect` and `must` remain checks.",
+                      line that is typed at a console does not wait for the program, and an `exec` that was started \
+                      in a period may fail, with a warning, if a period has had a fault before the command ended. \
+                      `expect` and `must` remain checks.",
             example: "nemesis for 10s",
             ..CommandInfo::default()
         }

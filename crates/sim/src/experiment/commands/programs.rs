@@ -118,16 +118,29 @@ pub fn report_failure(
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
-    let is_excused = ended.is_excused || started.is_load && experiment.fault_periods.have_faults;
+    let is_excused_load = started.is_load && ended.follows_fault;
+    let is_excused = ended.has_met_early_crash || is_excused_load;
+    experiment.reports.failures_excused_by_crash += u64::from(ended.has_met_early_crash);
     if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
         let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
         experiment.report_gap(not_found(&started.command, impact))?;
+    } else if is_excused_load {
+        warn_of_excused_load(experiment, &failure, started.source.0)?;
     }
     if is_excused {
         experiment.fail_as_expected(&failure.frozen())
     } else {
         experiment.conclude("exec", failure.into())
     }
+}
+
+/// A fault excuses a failure of load, but later checks may then have nothing to examine.
+fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, line: usize) -> Result<(), RunError> {
+    if experiment.expects_failure() {
+        return Ok(());
+    }
+    let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))
 }
 
 fn not_found(command: &str, impact: Impact) -> Gap {
@@ -288,7 +301,8 @@ pub fn start_at(
     if !experiment.cluster.is_alive(node) {
         experiment.note_failure();
         let failure = CommandFailure::ExecAtDead(node);
-        if experiment.fault_periods.is_open && experiment.fault_periods.have_faults {
+        if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
+            warn_of_excused_load(experiment, &failure, experiment.current_line())?;
             experiment.fail_as_expected(&failure.frozen())?;
         } else {
             if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {

@@ -49,7 +49,9 @@ pub struct EndedCommand {
     /// Whether `output` lacks its end.
     pub is_truncated: bool,
     /// Whether it may fail, because a server was down after a crash at a call while it ran.
-    pub is_excused: bool,
+    pub has_met_early_crash: bool,
+    /// Whether a fault period had had a fault when it ended.
+    pub follows_fault: bool,
 }
 
 impl EndedCommand {
@@ -88,6 +90,8 @@ pub struct NodeCommands {
     awaited_ids: Vec<u64>,
     /// The node of the last result that was taken, if that says that a certificate is not valid at the node's date.
     pub certificate_error: Option<NodeName>,
+    /// Whether a fault period has had a fault. Nothing excuses load that has failed before.
+    pub may_excuse_load: bool,
 }
 
 struct RunningCommand {
@@ -96,7 +100,7 @@ struct RunningCommand {
     command: NodeCommand,
     limit: Span,
     deadline: Time,
-    is_excused: bool,
+    has_met_early_crash: bool,
 }
 
 impl NodeCommands {
@@ -123,7 +127,8 @@ impl NodeCommands {
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
         let deadline = cluster.present() + limit;
-        self.running.insert(ticket, RunningCommand { node, incarnation, command, limit, deadline, is_excused: false });
+        let running = RunningCommand { node, incarnation, command, limit, deadline, has_met_early_crash: false };
+        self.running.insert(ticket, running);
         Ok(Some(ticket))
     }
 
@@ -136,7 +141,7 @@ impl NodeCommands {
     pub fn update(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let mut ends = Vec::new();
         for (&ticket, running) in &mut self.running {
-            running.is_excused |= cluster.has_crashed_early();
+            running.has_met_early_crash |= cluster.has_crashed_early();
             let is_alive = cluster.incarnation(running.node) == Some(running.incarnation);
             if !is_alive {
                 ends.push((ticket, Some(CommandEnd::NodeDied)));
@@ -152,7 +157,8 @@ impl NodeCommands {
         }
         let were_any = !ends.is_empty();
         for (ticket, end) in ends {
-            let RunningCommand { node, command, is_excused, .. } = self.running.remove(&ticket).expect("it ran");
+            let RunningCommand { node, command, has_met_early_crash, .. } =
+                self.running.remove(&ticket).expect("it ran");
             let result = cluster.result_of_command(node, command)?;
             // A command without an exit code was killed from outside of the run.
             let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
@@ -161,7 +167,9 @@ impl NodeCommands {
             cluster.conduct.sanitizers.scan_command(node, output);
             cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
             let CommandResult { output, errors, is_truncated, .. } = result;
-            self.ended.insert(ticket, (node, EndedCommand { end, output, errors, is_truncated, is_excused }));
+            let follows_fault = self.may_excuse_load;
+            let ended = EndedCommand { end, output, errors, is_truncated, has_met_early_crash, follows_fault };
+            self.ended.insert(ticket, (node, ended));
         }
         Ok(were_any)
     }
@@ -169,6 +177,11 @@ impl NodeCommands {
     /// Returns whether a command has ended, and its result was not taken.
     pub fn has_ended(&self, ticket: CommandTicket) -> bool {
         self.ended.contains_key(&ticket)
+    }
+
+    /// Returns how many commands have ended whose results were not taken.
+    pub fn uncollected(&self) -> u64 {
+        self.ended.len() as u64
     }
 
     /// Notes that a line waits for a command, so that a crash or timeout of that may explain its failure.

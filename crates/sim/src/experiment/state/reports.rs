@@ -43,6 +43,8 @@ pub struct Reports {
     pub passed_checks: BTreeSet<&'static str>,
     /// How many workloads were undecided only because no write was acknowledged.
     pub unacknowledged_workloads: u64,
+    /// How many commands have failed because of a crash at a call.
+    pub failures_excused_by_crash: u64,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     pub tested_workloads: BTreeSet<&'static str>,
     /// The lines of operations that were not answered in time although the script did not expect that.
@@ -272,6 +274,7 @@ impl Experiment {
         };
         let (text, frozen) = (failure.to_string(), failure.frozen());
         if self.is_explained_by_early_crash(failure) {
+            self.reports.failures_excused_by_crash += 1;
             return self.fail_as_expected(&frozen);
         }
         let program = match failure {
@@ -284,9 +287,13 @@ impl Experiment {
 
     /// Returns whether a server is down after a crash at a call, and that can cause this failure.
     pub(super) fn is_explained_by_early_crash(&self, failure: &CommandFailure) -> bool {
+        // An `exec` is excused by the time at which it ended, which may be long before its failure is reported.
         let is_never_excused = matches!(
             failure,
-            CommandFailure::UnexpectedExit(..)
+            CommandFailure::ExecFailed(..)
+                | CommandFailure::ExecTimedOut(..)
+                | CommandFailure::ExecNodeDied(..)
+                | CommandFailure::UnexpectedExit(..)
                 | CommandFailure::ExitAfterInput(..)
                 | CommandFailure::CrashDuringShutdown(..)
                 | CommandFailure::AssertionFailed(..)

@@ -1,0 +1,185 @@
+//! Tests what a search of a script accepts as evidence: its run without faults, its load, and its own faults.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+const HOSTS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2 clients=1\n";
+const STORE: &str = "cluster servers=1 clients=1\n";
+const CHECK: &str = "expect alive s1\n";
+
+struct Project(TempDir);
+
+impl Project {
+    fn new(script: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("s.txt"), script).unwrap();
+        Self(directory)
+    }
+
+    fn master(&self, arguments: &str) -> std::process::Output {
+        Run::start_in(self.0.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end()
+    }
+
+    /// Returns the exit code and the report of a search.
+    fn search(&self, options: &str) -> (i32, Value) {
+        let output = self.master(&format!("explore --script s.txt --jobs 1 --format json {options}"));
+        let report = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)));
+        (output.status.code().unwrap(), report)
+    }
+}
+
+/// Asserts that a search passes, with a warning that has these words, or with none.
+#[track_caller]
+fn assert_warning(script: &str, faults: &str, words: Option<&str>) {
+    let (code, report) = Project::new(script).search(&format!("--seeds 1..3 --faults {faults}"));
+    let gaps = &report["gaps"];
+    let is_right = words.map_or(gaps.is_null(), |words| gaps.to_string().contains(words));
+    assert!(code == 0 && is_right, "{script}exit code {code}: {gaps}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_script_that_fails_without_faults_is_not_searched() {
+    for load in [
+        "async a = exec c1 \"false\"\nwait 1s",
+        "exec c1 \"false\"\nwait 1s",
+        // It fails after the search has healed the network.
+        "async a = exec c1 \"sh -c 'sleep 2; false'\"\nwait 1s",
+    ] {
+        let project = Project::new(&format!("{HOSTS}nemesis begin\n{load}\nnemesis end\n{CHECK}"));
+        let (code, report) = project.search("--seeds 5..6");
+        assert_eq!((code, &report["broken_without_faults"], &report["schedules"]), (1, &json!(true), &json!(0)));
+        let saved = report["found"][0]["saved"].as_str().unwrap();
+        assert_eq!(project.master(saved).status.code(), Some(1), "{report}");
+    }
+}
+
+#[test]
+fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
+    for (lines, code, words) in [
+        ("nemesis for 1s\nexpect not alive s1\n", 1, "fails without any fault, so nothing was searched"),
+        ("nemesis for 1s\nverify linearizable\n", 5, "no evidence even without faults"),
+        (
+            "cut c1 s1\nnemesis begin\nput c1 x 1\nnemesis end\nexpect alive s1\n",
+            5,
+            "never succeeded, even without faults",
+        ),
+    ] {
+        let project = Project::new(&format!("{STORE}{lines}"));
+        for shard in 1..=2 {
+            let (_, report) = project.search(&format!("--seeds 4..9 --shard {shard}/2"));
+            fs::write(project.0.path().join(format!("{shard}.json")), report.to_string()).unwrap();
+        }
+        let merged = project.master("explore merge .");
+        assert_eq!(golden(&merged), golden(&project.master("explore --script s.txt --seeds 4..9")));
+        let said = golden(&merged).replace('\n', " ");
+        assert!(merged.status.code() == Some(code) && said.contains(words), "{said}");
+    }
+}
+
+#[test]
+fn the_run_without_faults_heals_the_network_as_a_schedule_does() {
+    let script = "cluster servers=2 clients=1\ncut s1 s2\nput c1 x 1\nnemesis for 1s\nstabilize\nexpect stores equal\n";
+    assert_eq!(Project::new(script).search("--seeds 1 --faults network").0, 0);
+}
+
+#[needs(ptrace)]
+#[test]
+fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
+    let fails_after = |seconds: u32| format!("async a = exec c1 \"sh -c 'sleep {seconds}; false'\"\nwait 2s\n");
+    for (lines, code) in [
+        (fails_after(1) + "kill s1", 1),
+        (fails_after(3) + "kill s1", 0),
+        (fails_after(3) + "heal\nnetwork reset\nmend s1 s2\nresume s1", 1),
+    ] {
+        let project = Project::new(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
+        assert_eq!(project.master("s.txt").status.code(), Some(code), "{lines}");
+        assert_eq!(project.master("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
+    let lines = "async a = exec c1 \"false\"\nwait 1s\nexec s1 \"mkdir {data}/a\"\nawait a\ncrash s1 at call 1\n";
+    let said = golden(&Project::new(&format!("{HOSTS}{lines}")).master("s.txt"));
+    assert!(said.starts_with("exit code: 1\n") && said.contains("`false` on c1"), "{said}");
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn commands_that_miss_the_faults_are_a_warning() {
+    let sleep = |seconds: u32| format!("exec c1 \"sleep {seconds}\"");
+    for (lines, words) in [
+        (format!("async a = {}\nwait 2s\nnemesis for 3s\nawait a", sleep(1)), Some("over before the first fault")),
+        (format!("nemesis for 3s\nasync a = {}\nawait a", sleep(1)), Some("began only after the faults")),
+        (format!("nemesis begin\nmust {}\nwait 3s\nnemesis end", sleep(4)), Some("while a line blocks")),
+        (format!("nemesis begin\n{}\nwait 3s\nnemesis end", sleep(1)), None),
+        (format!("async a = {}\nwait 1s\nnemesis for 3s\nawait a", sleep(4)), None),
+        (format!("async a = {}\nawait a\nnemesis for 3s", sleep(1)), None),
+        (format!("{}\nnemesis for 3s", sleep(1)), None),
+    ] {
+        assert_warning(&format!("{HOSTS}{lines}\n{CHECK}"), "all", words);
+    }
+}
+
+#[test]
+fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery() {
+    for (lines, faults, words) in [
+        ("async a = put c1 x 1\nwait 1s\nnemesis for 3s\nawait a", "all", Some("over before the first fault")),
+        ("put c1 x 1\nnemesis for 3s", "all", Some("met no request")),
+        ("workload lin-kv rate=20 time=1s\nwait 2s\nnemesis for 3s", "all", Some("met no request")),
+        ("nemesis for 3s\nworkload lin-kv rate=20 time=1s", "all", Some("met no request")),
+        ("put c1 x 1\nnemesis for 3s", "power", None),
+    ] {
+        assert_warning(&format!("cluster servers=1 clients=1 protocol=raft\n{lines}\n{CHECK}"), faults, words);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
+    for ending in ["", "nemesis for 1s\nawait a\n"] {
+        let project = Project::new(&format!("{HOSTS}async a = exec c1 \"true\"\nwait 1s\n{ending}"));
+        let (code, report) = project.search("--seeds 1");
+        assert_eq!((code, &report["undecided"]), (5, &json!("nothing_judged")), "{report}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
+    let lines = "nemesis begin\nasync a = exec s1,s2 \"sleep 5\"\nwait 5s\nnemesis end\nawait a\n";
+    let script = format!("{HOSTS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
+    let (code, report) = Project::new(&script).search("--seeds 1 --faults power");
+    assert_eq!(report["tried"]["evidence"]["load"], json!({"operations": 3, "during_faults": 2, "failed": 2}));
+    assert!(code == 0 && report["gaps"][0]["kind"] == "no-evidence", "{report}");
+}
+
+#[test]
+fn the_faults_of_the_script_are_no_effect_of_the_search() {
+    for own in ["", "delay * * 5ms", "kill s1\nrestart s1", "pause s1\nresume s1", "clock s1 jump +1s"] {
+        let script = format!("{STORE}put c1 x 1\n{own}\nget c1 x\nnemesis for 1s\n{CHECK}");
+        assert_warning(&script, "network", Some("no fault had an effect"));
+    }
+}
+
+#[test]
+fn a_pass_says_what_it_rests_on_and_older_reports_still_merge() {
+    let project = Project::new(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
+    let said = golden(&project.master("explore --script s.txt --seeds 1..2 --faults network"));
+    assert!(said.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, 0 during faults\n"), "{said}");
+    for shard in 1..=2 {
+        let (_, mut report) = project.search(&format!("--seeds 1..2 --faults network --shard {shard}/2"));
+        report["tried"].as_object_mut().unwrap().remove("evidence").unwrap();
+        fs::write(project.0.path().join(format!("{shard}.json")), report.to_string()).unwrap();
+    }
+    let merged = golden(&project.master("explore merge ."));
+    assert!(merged.starts_with("exit code: 0\n") && !merged.contains("evidence:"), "{merged}");
+}
