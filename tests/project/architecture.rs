@@ -68,15 +68,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     // The output of standalone nodes is never compared. File times only tell a file from another one with its inode.
     (
         "SystemTime",
-        &[
-            "crates/container/src/changed_files.rs",
-            "crates/disk/src/outside.rs",
-            "crates/host/src/original_file.rs",
-            "crates/host/src/platform",
-            "crates/process/src/moved_files.rs",
-            "crates/process/src/user_files.rs",
-            "crates/realtime/src/system.rs",
-        ],
+        &["crates/disk/src/outside.rs", "crates/files", "crates/host/src/platform", "crates/realtime/src/system.rs"],
     ),
     // The duration of golden tests and the progress of a search are only displayed. The supervisor enforces the step timeout.
     (

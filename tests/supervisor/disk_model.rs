@@ -150,6 +150,17 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
 
 #[needs(ptrace)]
 #[test]
+fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
+    for (write, expected) in [("echo 1 > /tmp/keys", Warning), ("echo 1 > /tmp/keys; sync /tmp/keys /tmp", Clean)] {
+        let server = format!("test -e /tmp/keys || {{ echo 1 > {{data}}/db; {write}; }}; exec sleep infinity");
+        let check = shell("grep -q 1 /tmp/keys");
+        let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
+        assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
 fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
     let links = shell("mkdir /tmp/linked; ln -s /tmp/linked wal; ln -s /tmp/linked/f file; echo 1 > db; sync");
     for (write, read, expected) in [

@@ -13,6 +13,8 @@ mod batches;
 #[cfg(has_supervisor)]
 mod bug_examples;
 #[cfg(has_supervisor)]
+mod captured_output;
+#[cfg(has_supervisor)]
 mod clocks;
 #[cfg(has_supervisor)]
 mod clusters;
@@ -30,6 +32,8 @@ mod disk_examples;
 mod disk_model;
 #[cfg(has_supervisor)]
 mod disks;
+#[cfg(has_supervisor)]
+mod host_entries;
 #[cfg(has_supervisor)]
 mod host_independence;
 #[cfg(has_supervisor)]

@@ -8,6 +8,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::waiting::wait_until;
 
 const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 const SPIN: &str = "exec s1 \"./counter\"\n";
@@ -81,7 +82,9 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn files_in_the_working_directory_are_restored() {
-    let project = Project::spinning_after("mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state");
+    let project = Project::spinning_after(
+        "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g",
+    );
     project.shell("echo old > log; echo 1 > state");
     assert_once(&project.logged("--out a s.txt"), &[RERUN]);
     assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
@@ -96,6 +99,27 @@ fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
         let warning = ["this run may not repeat: s1", "because a program has changed `mine`"];
         assert_once(&project.master("--out a s.txt"), &warning);
         assert_once(&project.shell("seq 200000 | cmp - copy; cat a/trace.jsonl"), &warning);
+    }
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_file_that_another_program_has_changed_is_left_alone() {
+    for (before, after, expected) in [
+        (": <> log", "true", "old\ntheirs\n"),
+        ("echo 1 >> log", "echo 2 >> log", "old\n1\ntheirs\n2\n"),
+        ("rm log; echo 1 > log", "sed -i s/1/2/ log", "2\ntheirs\n"),
+    ] {
+        let project = Project::spinning_after(&format!(
+            "{before}; touch asked; until test -e done; do sleep 0.001; done; {after}"
+        ));
+        project.shell("echo old > log");
+        let run = Run::start_in(project.0.path(), &["s.txt"], "");
+        wait_until("the node asks", || project.0.path().join("asked").exists());
+        project.shell("echo theirs >> log; touch done");
+        assert_once(&golden(&run.end()), &["exit code: 0\n", "a program outside the run may have changed `log`"]);
+        assert_eq!(project.shell("test -e asked; cat log"), expected);
     }
 }
 

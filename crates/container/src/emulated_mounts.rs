@@ -15,8 +15,8 @@ use crate::config::RawPath;
 use crate::node_namespaces::NodeNamespaces;
 use crate::node_user::HOME_FOLDER;
 use crate::private_folders::{
-    FOLDER_OF_NODES, HOME_IN_TMP, MACHINE, PRIVATE_DIRECTORIES, PROJECT_FOLDER, RunSkeleton, host_directory_of,
-    is_linked_in_memory, is_linked_in_tmp, link_host_entries, shared_entries,
+    FOLDER_OF_NODES, HOME_IN_TMP, LinkStyle, MACHINE, PRIVATE_DIRECTORIES, PROJECT_FOLDER, RunSkeleton,
+    host_directory_of, is_linked_in_memory, is_linked_in_tmp, link_host_entries, shared_entries,
 };
 
 /// What a supervisor needs to stand in for the namespaces of a node.
@@ -61,10 +61,10 @@ impl EmulatedMounts {
         RunSkeleton::read(run_point).create_in(run, node.user.is_none())?;
         create_directory(&mounts.on_host(Path::new(MACHINE)), 0o755)?;
         create_directory(memory, 0o1777)?;
-        link_host_entries(memory_point, memory_point, memory, is_linked_in_memory)?;
+        link_host_entries(memory_point, memory_point, memory, LinkStyle::Marked, is_linked_in_memory)?;
         if mounts.is_first_start {
             create_directory(tmp, 0o1777)?;
-            link_host_entries(tmp_point, tmp_point, tmp, is_linked_in_tmp)?;
+            link_host_entries(tmp_point, tmp_point, tmp, LinkStyle::Marked, is_linked_in_tmp)?;
         }
         if node.user.is_some() {
             create_mount_point(&tmp.join(HOME_IN_TMP))?;

@@ -7,7 +7,6 @@
 //!   `debug_link.rs` connects a supervisor to `master debug`.
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
-//!   `changed_files.rs` lists what programs change on the host.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -15,7 +14,6 @@
 //! - `syscall_log.rs` has the format of a supervisor's syscall log.
 //! - `removal.rs` removes the temporary directory of a master that was killed.
 
-pub mod changed_files;
 mod command;
 mod config;
 pub mod debug_link;
@@ -47,7 +45,9 @@ pub use linux::*;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;
-pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, leads_to_machine};
+pub use private_folders::{
+    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_link_target, leads_to_machine, path_outside_node,
+};
 pub use process_tree::{Orphans, follow_parent};
 pub use program_variables::{escape_variable, program_variable, unescape_variables};
 pub use removal::remove_after_master;

@@ -6,11 +6,15 @@
 //! there, since programs and their data may lie there; in `/run` it finds the empty directories in which servers create
 //! sockets.
 //!
+//! A link costs one syscall, and removing it cannot harm the original, which is not true of a mount. A supervisor shows
+//! the originals in place of the links.
+//!
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run
 //! changes that file, as it does everywhere else on the host.
 
 use std::ffi::OsStr;
 use std::fs::{DirBuilder, DirEntry, Metadata, Permissions};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -61,7 +65,8 @@ pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
     let original = host_directory_of(folder).join(entry.file_name());
     let identity = |file: io::Result<Metadata>| file.ok().map(|file| (file.dev(), file.ino()));
     match entry.file_type() {
-        Ok(kind) if kind.is_symlink() => fs::read_link(entry.path()).is_ok_and(|target| target == original),
+        Ok(kind) if kind.is_symlink() => fs::read_link(entry.path())
+            .is_ok_and(|target| target == original || target == LinkStyle::Relative.target(folder, &entry.file_name())),
         Ok(kind) if kind.is_dir() => {
             identity(original.metadata()).is_some_and(|it| Some(it) == identity(entry.metadata()))
         }
@@ -74,6 +79,51 @@ pub(super) fn host_directory_of(folder: &Path) -> PathBuf {
     Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
 }
 
+/// Returns the master's path for a path in a node's mount namespace. `nodes` is the directory of all nodes, and `project`
+/// the master's working directory.
+#[must_use]
+pub fn path_outside_node(path: &Path, nodes: &Path, project: &Path) -> PathBuf {
+    let covered = PRIVATE_DIRECTORIES.map(Path::new).map(|path| (host_directory_of(path), path));
+    let renamed = [(FOLDER_OF_NODES.into(), nodes), (PROJECT_FOLDER.into(), project)];
+    for (point, source) in covered.into_iter().chain(renamed) {
+        if let Ok(inside) = path.strip_prefix(point) {
+            return source.join(inside);
+        }
+    }
+    path.to_owned()
+}
+
+/// How the links to the host's entries name their targets.
+#[derive(Clone, Copy)]
+pub(super) enum LinkStyle {
+    /// For a supervised node, which never sees the links. A `.` in the target tells them from those that programs make.
+    Marked,
+    /// For a node in real time. If it copies such a link, as `cp -r` does, the copy does not lead to the user's files.
+    Relative,
+}
+
+impl LinkStyle {
+    fn target(self, folder: &Path, name: &OsStr) -> PathBuf {
+        let directory = host_directory_of(folder);
+        match self {
+            Self::Marked => directory.join(".").join(name),
+            Self::Relative => {
+                let to_root = folder.iter().skip(1).map(|_| OsStr::new(".."));
+                to_root.chain(directory.iter().skip(1)).chain([name]).collect()
+            }
+        }
+    }
+}
+
+/// Returns the target of the symbolic link at a path, if that stands for an entry of the host in a supervised node.
+#[must_use]
+pub fn host_link_target(path: &Path) -> Option<PathBuf> {
+    let target = fs::read_link(path).ok()?;
+    let below = target.as_os_str().as_bytes().strip_prefix(MACHINE.as_bytes())?;
+    let is_marked = below.split(|byte| *byte == b'/').nth(2) == Some(b".");
+    is_marked.then_some(target)
+}
+
 /// Returns the entries of a directory that contain shared directories, or `None` if all of it is shared.
 pub(super) fn shared_entries<'a>(directory: &Path, shared: &'a [RawPath]) -> Option<Vec<&'a OsStr>> {
     shared.iter().filter_map(|path| path.strip_prefix(directory).ok()).map(|below| below.iter().next()).collect()
@@ -84,13 +134,13 @@ pub(super) fn link_host_entries(
     point: &Path,
     host: &Path,
     private: &Path,
+    style: LinkStyle,
     is_linked: impl Fn(&DirEntry) -> bool,
 ) -> io::Result<()> {
-    let machine = host_directory_of(point);
     for entry in fs::read_dir(host).into_iter().flatten().flatten().filter(is_linked) {
         let link = private.join(entry.file_name());
         if !link.exists() {
-            symlink(machine.join(entry.file_name()), link)?;
+            symlink(style.target(point, &entry.file_name()), link)?;
         }
     }
     Ok(())

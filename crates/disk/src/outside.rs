@@ -31,8 +31,10 @@ const CACHES: [&str; 4] = [".cache", "__pycache__", "go-build", "node-compile-ca
 pub enum Actor {
     /// A command of the script, such as `exec`.
     Script,
-    /// The server, or a command or adapter that executes requests.
-    System,
+    /// A command or adapter that executes requests.
+    Request,
+    /// The server's own program, or a process that it has started.
+    Server,
 }
 
 /// What a file outside the data directory means for the test.
@@ -42,6 +44,8 @@ pub enum OutsideUse {
     UnsyncedData,
     /// Data is read that was synced. The result holds, but no disk fault can reach the file.
     SyncedData,
+    /// A command of the script reads what the server has not synced. That is data, or the server's own record.
+    PossibleRecord,
     /// The file may be data, because the data directory has none.
     PossibleData,
     /// It is the first file beyond [`MAX_OUTSIDE_FILES`].
@@ -77,7 +81,7 @@ struct OutsideFile {
     path: PathBuf,
     /// Another node may delete the file, and the host then reuses its inode.
     created: Option<SystemTime>,
-    /// `System` if both have written.
+    /// The greatest of those that have written.
     writer: Option<Actor>,
     is_synchronous: bool,
     /// Stores need no syscall, so such a file may be unsynced at any time.
@@ -219,7 +223,7 @@ impl OutsideFiles {
         if had_data_on_disk {
             return None;
         }
-        let written = self.files.values().filter(|file| file.writer == Some(Actor::System)).map(|file| &file.path);
+        let written = self.files.values().filter(|file| file.writer > Some(Actor::Script)).map(|file| &file.path);
         let first =
             written.filter(|path| path.exists() && !is_lock(path) && !is_log(path) && !self.holds_pid(path)).min()?;
         Some((OutsideUse::PossibleData, first.clone()))
@@ -238,17 +242,25 @@ impl OutsideFiles {
         let Survival { writer, was_unsynced, had_data_on_disk } = file.survival?;
         let data = if was_unsynced { OutsideUse::UnsyncedData } else { OutsideUse::SyncedData };
         let usage = match (writer, reader) {
-            (Actor::System, Actor::System) => data,
             // The script has provided an input, or reads a record of what has happened.
-            (Actor::Script, Actor::System) => return None,
-            (Actor::System, Actor::Script) if is_log(&file.path) => return None,
+            (Actor::Script, Actor::Request | Actor::Server) => return None,
+            (_, Actor::Request | Actor::Server) => data,
+            (Actor::Request | Actor::Server, Actor::Script) if is_log(&file.path) => return None,
             (_, Actor::Script) if file.is_linked => data,
+            (_, Actor::Script) if had_data_on_disk && was_unsynced && self.is_store(writer) => {
+                OutsideUse::PossibleRecord
+            }
             (_, Actor::Script) if had_data_on_disk => return None,
             (Actor::Script, Actor::Script) if self.has_listened => OutsideUse::PossibleData,
             (_, Actor::Script) => data,
         };
         let is_same = fs::metadata(access).is_ok_and(|now| platform().birth_time(access, &now) == file.created);
         (is_same && !is_lock(&file.path) && !self.holds_pid(access)).then(|| (usage, file.path.clone()))
+    }
+
+    /// Returns whether an actor is the tested system, and not one of its clients.
+    fn is_store(&self, actor: Actor) -> bool {
+        actor == Actor::Server || actor == Actor::Request && !self.has_listened
     }
 
     fn holds_pid(&self, path: &Path) -> bool {

@@ -78,7 +78,15 @@ impl Boxes {
         let names: &[_] = if *is_on { &["HOME", "TMPDIR", "XDG_CACHE_HOME", "GOCACHE"] } else { &["TMPDIR"] };
         let variables = names.iter().map(|name| ((*name).to_owned(), home.display().to_string())).collect();
         let (folders, report) = (is_on.then_some(folders), folder.with_extension("report"));
-        Ok(Sandbox { folders, working_folder, variables, limits: *limits, may_link: false, report })
+        Ok(Sandbox {
+            folders,
+            working_folder,
+            variables,
+            limits: *limits,
+            may_link: false,
+            report,
+            log: folder.join("log"),
+        })
     }
 
     /// Returns the names of the sandboxes that were made, each with its directory.

@@ -9,7 +9,6 @@ pub mod diagnostic_log;
 pub mod features;
 pub mod fixed_modes;
 pub mod open_files;
-pub mod original_file;
 pub mod platform;
 pub mod progress_line;
 pub mod signals;

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::changed_files::CHANGED_FILES;
+use splitbrain_files::remove_journal;
 use splitbrain_host::fixed_modes;
 
 /// The file, which exists from its first use until it is dropped.
@@ -24,7 +24,7 @@ impl FileTimesJournal {
     pub fn path(&self) -> &Path {
         if !self.exists.get() {
             // A killed run may have left one, whose changes this run must not undo.
-            let _ = fs::remove_file(self.path.with_file_name(CHANGED_FILES));
+            self.remove_changes();
             self.exists.set(fixed_modes::append(&self.path).is_ok());
         }
         &self.path
@@ -34,7 +34,13 @@ impl FileTimesJournal {
         if self.exists.take() {
             // The directory may be gone already.
             let _ = fs::remove_file(&self.path);
-            let _ = fs::remove_file(self.path.with_file_name(CHANGED_FILES));
+            self.remove_changes();
+        }
+    }
+
+    fn remove_changes(&self) {
+        if let Some(nodes) = self.path.parent() {
+            remove_journal(nodes);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, PipeWriter, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
@@ -21,16 +21,16 @@ use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_files::NodeDirectories;
 use splitbrain_host::features::{HostFeature, allows_random_addresses};
 use splitbrain_host::platform::{LOCALE, platform};
 use splitbrain_host::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
-use splitbrain_sim::cluster::{Beginning, OptionRequirement, Runtime, ServerProgram};
+use splitbrain_sim::cluster::{Beginning, OptionRequirement, OutputPipe, Runtime, ServerProgram};
 
 use crate::context::{LaunchContext, TimeMode};
 use crate::hash_seed::hash_seed;
 use crate::idle::IdleSlot;
-use crate::moved_files::NodeDirectories;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::private_folders::PrivateFolders;
@@ -38,6 +38,8 @@ use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
 const MAX_REASON_BYTES: usize = 1024;
+/// The capacity of a pipe for output. Node.js holds back what does not fit, and loses that if it exits.
+const OUTPUT_PIPE_BYTES: usize = 1 << 18;
 
 /// Everything that it takes to start the process of one node, once or several times.
 pub(super) struct Launcher {
@@ -311,7 +313,12 @@ impl Launcher {
         }
         command.args(words);
         let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
-        self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))
+        // Without a supervisor, only a pipe keeps the program from truncating its log.
+        let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.not_started())?;
+        command.stderr(stderr);
+        let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))?;
+        pipes.log_pipe = Some(log_pipe);
+        Ok(pipes)
     }
 
     /// Returns the command of a built-in node.
@@ -372,6 +379,13 @@ fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::
     let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
     child.stdin = Some(OwnedFd::from(input).into());
     Ok((child, socket))
+}
+
+/// Returns a pipe to a file, with the end for a program.
+pub(super) fn output_pipe(file: File) -> io::Result<(OutputPipe, PipeWriter)> {
+    let (pipe, writer) = OutputPipe::to_file(file)?;
+    platform().enlarge_pipe(&writer, OUTPUT_PIPE_BYTES);
+    Ok((pipe, writer))
 }
 
 pub(super) fn open_log(path: &Path) -> Result<File, SystemError> {

@@ -20,15 +20,13 @@
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
-//! - `reruns.rs` resets the files of a run that starts again, and `changed_files.rs` those outside its directory.
+//! - `reruns.rs` resets the files of a run that starts again.
 //! - `stacks/` saves the stacks of supervised programs when a run fails.
-//! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a
-//!   node has moved into its temporary directories, which `user_files.rs` recognizes. `project_copy.rs` gives a node
-//!   its own copy of the working directory.
+//! - `removal.rs` removes the temporary directory even if the master is killed. `project_copy.rs` gives a node
+//!   its own copy of the working directory. splitbrain-files looks after the user's own files.
 
 mod activity;
 mod batch;
-mod changed_files;
 mod context;
 mod cpus;
 mod debugging;
@@ -38,7 +36,6 @@ mod idle;
 mod launcher;
 mod listener;
 mod log_tail;
-mod moved_files;
 mod networked;
 mod node_line;
 mod node_process;
@@ -56,7 +53,6 @@ mod stalled;
 mod starting;
 mod syscall_logs;
 mod timer_thread;
-mod user_files;
 mod wall_clock_host;
 mod wall_limit;
 mod watchdog;
@@ -66,11 +62,11 @@ pub use cpus::keep_to_processor;
 pub use debugging::DebugHook;
 pub use launcher::{Confinement, fix_environment};
 pub use log_tail::last_lines;
-pub use moved_files::SAVED_FILES;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use reruns::{LOOPS_FILE, read_loops};
 pub use signals::listen_for_signals;
+pub use splitbrain_files::SAVED_FILES;
 pub use stacks::STACKS_FILE;
 pub use syscall_logs::SyscallLogs;
 pub use wall_limit::WallLimit;

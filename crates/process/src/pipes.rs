@@ -25,8 +25,8 @@ use splitbrain_host::platform::platform;
 use splitbrain_host::temporary::full_file_system;
 use splitbrain_protocols::node;
 use splitbrain_sim::cluster::{
-    Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Runtime, Transport,
-    how_it_died,
+    Activity, HostedProcess, Interruption, LineProblem, OutputPipe, ProtocolError, QUOTABLE_BYTES, Quoted, Runtime,
+    Transport, how_it_died,
 };
 
 use crate::cpus::{THIS_THREAD, allowed_cpus};
@@ -59,8 +59,10 @@ pub struct NodePipes {
     output: BufReader<ChildStdout>,
     /// The line that was read last, or the part of it that has arrived.
     line: Vec<u8>,
-    /// The log: the file that the node has as its standard error.
+    /// The log: the file that receives the node's standard error.
     pub stderr: PathBuf,
+    /// The pipe to the log, if the node does not write to that directly.
+    pub log_pipe: Option<OutputPipe>,
     /// The open log, after what [`NodePipes::read_log`] has returned so far.
     log: Option<File>,
     /// The length of the log at the end of the last step, or at the start of the process.
@@ -111,6 +113,7 @@ impl NodePipes {
             output: BufReader::with_capacity(node::PIPE_BYTES, output),
             line: Vec::new(),
             stderr,
+            log_pipe: None,
             log: None,
             log_length: 0,
             has_unread_log: false,
@@ -425,6 +428,14 @@ impl NodePipes {
             }
         }
         self.interruption.unregister_node(self.process.pid());
+        self.flush_log();
+    }
+
+    /// Makes sure that the log has all that the node has written so far.
+    pub fn flush_log(&self) {
+        if let Some(pipe) = &self.log_pipe {
+            pipe.flush();
+        }
     }
 
     /// Notes the line that the node has now, for the error if the node dies.
@@ -510,6 +521,7 @@ impl NodePipes {
 
     /// Prepares the process for the next run, in which its log starts over.
     pub fn reset_for_next_run(mut self) -> Self {
+        self.flush_log();
         self.log = None;
         self.given.clear();
         self
@@ -579,11 +591,12 @@ impl NodePipes {
 
 impl HostedProcess for NodePipes {
     fn log(&self) -> &Path {
+        self.flush_log();
         &self.stderr
     }
 
     fn last_log_lines(&self, offset: u64) -> Vec<String> {
-        self.log_tail.read(&self.stderr, offset)
+        self.log_tail.read(self.log(), offset)
     }
 
     fn full_disk(&self) -> Option<SystemError> {

@@ -24,6 +24,7 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_files::{NodeDirectories, UserFiles};
 use splitbrain_host::features::{HostFeature, needs_linux};
 use splitbrain_host::platform::platform;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -42,7 +43,6 @@ use crate::file_times::FileTimesJournal;
 use crate::launcher::{Confinement, Launcher, fix_environment, open_log, unusable_option};
 use crate::listener::listener_below;
 use crate::log_tail::LogTail;
-use crate::moved_files::NodeDirectories;
 use crate::networked::{HostsFile, NetworkedHost, StartedNode};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
@@ -54,7 +54,6 @@ use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::starting;
 use crate::syscall_logs::SyscallLogs;
-use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
 
 /// The directory, in that of a node, in which its supervisors keep the undo log of its disk between incarnations.
@@ -519,11 +518,13 @@ impl Processes {
             }
         };
         let log_start = started.log_start;
+        let log_pipe = started.log_pipe.clone();
         let (child, network, directories) = started.await_network(name)?;
         self.keep_directories(name, directories);
         let log = self.directory_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.context.interruption.clone());
-        let pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
+        let mut pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
+        pipes.log_pipe = Some(log_pipe);
         let signs = ReadinessSigns::of(program, name)?;
         let hosts = self.hosts.path.clone();
         Ok(Box::new(NetworkedHost::new(pipes, network, self.context.executable.clone(), signs, log_start, hosts)))

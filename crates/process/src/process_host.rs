@@ -207,6 +207,7 @@ impl ProcessHost {
             Ok(()) | Err(_) => {}
         }
         self.batch.end_step();
+        self.pipes.flush_log();
         // A supervisor goes on only after a step that has logged nothing, so any news is from a later one.
         if self.wants_log && !self.batch.is_ahead {
             output.log_bytes = self.pipes.read_log(&mut output.log);

@@ -4,13 +4,12 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use splitbrain_container::changed_files::NODE_ENTRIES;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
+use splitbrain_files::{NODE_ENTRIES, OutsideChanges};
 use splitbrain_host::fixed_modes;
 use splitbrain_sim::cluster::{RunLoops, Runtime};
 
-use crate::changed_files::OutsideChanges;
 use crate::context::LaunchContext;
 use crate::stacks::STACKS_FILE;
 
@@ -38,18 +37,22 @@ pub(super) fn obstacle(context: &LaunchContext, nodes: &Path, is_shared: bool) -
     if context.runtimes.borrow().values().any(|runtime| *runtime != Runtime::Supervised) {
         return Some("a program without the supervisor may have changed your files".to_owned());
     }
-    match OutsideChanges::read(nodes) {
+    match outside_changes(nodes) {
         Ok(changes) => Some(format!(
-            "a program has changed `{}` (keep files in $SPLITBRAIN_DATA, or give a TCP program `folder={{copy}}`)",
-            changes.irreversible(is_shared)?.display()
+            "{} (keep files in $SPLITBRAIN_DATA, or give a TCP program `folder={{copy}}`)",
+            changes.obstacle(is_shared)?
         )),
         Err(error) => Some(format!("the list of changed files cannot be read ({error})")),
     }
 }
 
+fn outside_changes(nodes: &Path) -> io::Result<OutsideChanges> {
+    OutsideChanges::read(nodes, std::env::current_dir()?)
+}
+
 /// Removes what an attempt has written. Its nodes must have ended. The user may keep other files in `nodes`.
 pub(super) fn reset_files(context: &LaunchContext, nodes: &Path) -> io::Result<()> {
-    OutsideChanges::read(nodes)?.undo()?;
+    outside_changes(nodes)?.undo()?;
     context.file_times.remove();
     for entry in fs::read_dir(nodes)? {
         let entry = entry?;

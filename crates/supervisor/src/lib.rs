@@ -39,6 +39,8 @@
 //! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `arch/` | all that depends on the architecture |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
+//! | `captured_output/` | lets the log and the output of commands only grow |
+//! | `user_files/` | tells `splitbrain-files` what programs do to the user's files |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
@@ -54,6 +56,7 @@ mod action;
 mod arch;
 mod assertions;
 mod breakpoints;
+mod captured_output;
 mod clock;
 mod code;
 mod cpu_time;
@@ -111,6 +114,7 @@ mod thread;
 mod time;
 mod timers;
 mod tracing;
+mod user_files;
 mod vdso;
 mod wait;
 mod watchdog;

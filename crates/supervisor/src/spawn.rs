@@ -20,9 +20,11 @@ use splitbrain_disk::HostInode;
 use splitbrain_sys::arch::TraceeMode;
 
 use crate::assertions::AssertionFiles;
+use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::launcher::TracedCommand;
+use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::paths::LastLink;
@@ -87,6 +89,9 @@ impl Supervisor {
             disk: None,
             namespaces: None,
             data_directory: None,
+            host_entries: HostEntries::default(),
+            user_files: None,
+            captured_output: CapturedOutput::of_this_process(),
             debugger: None,
             spin: NodeSpin::default(),
             stacks: None,
@@ -103,11 +108,14 @@ impl Supervisor {
 
     /// Gives the files that the master has prepared for the node virtual numbers and times.
     pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>) {
-        self.inodes.open_journal(journal);
+        let is_shared = self.inodes.open_journal(journal);
         if let Some(mounts) = mounts {
             self.emulate_mounts(mounts);
         }
         self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
+        if is_shared && let Some(nodes) = journal.parent() {
+            self.record_user_files(nodes);
+        }
         self.number_working_directories();
         // The master may have given a new or wiped directory the inode of a file that a node has known.
         let data =

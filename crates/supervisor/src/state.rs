@@ -13,10 +13,12 @@ use crate::abi::{Address, NULL, Plain, Timespec};
 use crate::action::Resume;
 use crate::arch::RED_ZONE;
 use crate::assertions::AssertionFiles;
+use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::debugger::state::Debugger;
 use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
+use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::virtual_files::Substitutes;
@@ -40,6 +42,7 @@ use crate::terminal::EmulatedTerminal;
 use crate::time::{Nanoseconds, SECOND, UPTIME_SECONDS};
 use crate::timers::{CpuTimer, Timers};
 use crate::tracing::{Signal, WaitStatus};
+use crate::user_files::state::FileRecorders;
 use crate::wait::{Wait, WaitReason};
 use crate::watchdog::Watchdog;
 
@@ -85,6 +88,10 @@ pub struct Supervisor {
     pub namespaces: Option<EmulatedNamespaces>,
     /// The path by which the supervisor reaches `{data}`.
     pub data_directory: Option<PathBuf>,
+    pub host_entries: HostEntries,
+    /// `None` in a sandbox, whose files all end with the attempt.
+    pub user_files: Option<FileRecorders>,
+    pub captured_output: CapturedOutput,
     /// `None` unless `master debug` looks at this node.
     pub debugger: Option<Box<Debugger>>,
     pub spin: NodeSpin,

@@ -120,7 +120,10 @@ impl Supervisor {
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
         if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Observed(_) | Class::Deny(_))) {
-            return Ok(self.handle_uncounted_for_buffer(syscall) || self.handle_uncounted_isatty(tid, syscall)?);
+            if self.handle_uncounted_for_buffer(syscall) {
+                return self.keep_log_appending(tid, syscall).map(|()| true);
+            }
+            return self.handle_uncounted_isatty(tid, syscall);
         }
         if let SyscallAction::Return(result) = action_of(handle(self, tid, syscall)) {
             syscall.returning(result).store(tid)?;
@@ -174,7 +177,8 @@ impl Supervisor {
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
         let action = self.translate_autobound(tid, &syscall, action);
-        let resume = match self.pace_syscall_loop(tid, &syscall, action) {
+        let action = self.pace_syscall_loop(tid, &syscall, action);
+        let resume = match self.recording_changes(&syscall, action) {
             SyscallAction::PassThrough => Resume::Continue,
             SyscallAction::Return(result) => {
                 self.note_bufferable(tid, &syscall, result);

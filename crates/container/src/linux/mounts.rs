@@ -12,7 +12,7 @@ use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount
 use crate::config::RawPath;
 use crate::node_user::{HOME_FOLDER, NodeUser};
 use crate::private_folders::{
-    FOLDER_OF_NODES, HOME_IN_TMP, PROJECT_FOLDER, RunSkeleton, host_directory_of, is_linked_in_memory,
+    FOLDER_OF_NODES, HOME_IN_TMP, LinkStyle, PROJECT_FOLDER, RunSkeleton, host_directory_of, is_linked_in_memory,
     is_linked_in_tmp, link_host_entries, shared_entries,
 };
 
@@ -23,6 +23,7 @@ pub(super) fn mount_private_folders(
     shared: &[RawPath],
     nodes: Option<&RawPath>,
     user: Option<NodeUser<'_>>,
+    style: LinkStyle,
 ) -> io::Result<[OwnedFd; 3]> {
     let here = env::current_dir();
     let nodes = nodes.map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
@@ -49,8 +50,8 @@ pub(super) fn mount_private_folders(
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     // A link that the program has removed since its first start stays removed.
-    temporary.uncover(shared, |entry| is_first_start && is_linked_in_tmp(entry))?;
-    memory.uncover(shared, is_linked_in_memory)?;
+    temporary.uncover(shared, style, |entry| is_first_start && is_linked_in_tmp(entry))?;
+    memory.uncover(shared, style, is_linked_in_memory)?;
     if let Some(nodes) = nodes {
         fs::create_dir_all(FOLDER_OF_NODES)?;
         attach(&nodes, Path::new(FOLDER_OF_NODES))?;
@@ -81,7 +82,7 @@ impl CoveredFolder {
     }
 
     /// Mounts the entries with shared directories at their own places, and links the others that `is_linked` chooses.
-    fn uncover(&self, shared: &[RawPath], is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
+    fn uncover(&self, shared: &[RawPath], style: LinkStyle, is_linked: impl Fn(&DirEntry) -> bool) -> io::Result<()> {
         let Some(names) = shared_entries(&self.path, shared) else { return attach(&self.machine, &self.path) };
         let machine = host_directory_of(&self.path);
         fs::create_dir_all(&machine)?;
@@ -95,7 +96,7 @@ impl CoveredFolder {
             fs::create_dir_all(&place)?;
             attach(&copy_mount(&machine.join(name), OpenTreeFlags::AT_RECURSIVE)?, &place)?;
         }
-        link_host_entries(&self.path, &machine, &self.path, is_linked)
+        link_host_entries(&self.path, &machine, &self.path, style, is_linked)
     }
 }
 

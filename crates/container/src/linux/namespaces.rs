@@ -45,6 +45,7 @@ use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
 use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
+use crate::private_folders::LinkStyle;
 use crate::program_variables::unescape_variables;
 
 /// The name of the network device in each node's network namespace.
@@ -64,7 +65,8 @@ impl NodeNamespaces {
     pub(super) fn set_up(&self, kept_tmp: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
         sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))?;
         let user = self.user.as_deref().map(|name| NodeUser { name });
-        let directories = mount_private_folders(kept_tmp, &self.shared, self.nodes.as_ref(), user)
+        let style = if self.device.is_some() { LinkStyle::Relative } else { LinkStyle::Marked };
+        let directories = mount_private_folders(kept_tmp, &self.shared, self.nodes.as_ref(), user, style)
             .map_err(while_trying("mount private directories"))?;
         if let Some(user) = user {
             become_user(user)?;

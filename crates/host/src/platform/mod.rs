@@ -29,9 +29,9 @@ pub const LOCALE: &str = if cfg!(target_os = "macos") { "en_US.UTF-8" } else { "
 
 /// The flag with which a file is read without a change of its access time, if there is one.
 #[cfg(target_os = "linux")]
-pub(crate) const NO_ATIME: Option<OFlags> = Some(OFlags::NOATIME);
+pub const NO_ATIME: Option<OFlags> = Some(OFlags::NOATIME);
 #[cfg(not(target_os = "linux"))]
-pub(crate) const NO_ATIME: Option<OFlags> = None;
+pub const NO_ATIME: Option<OFlags> = None;
 
 /// Returns the platform of this host.
 #[must_use]
@@ -115,6 +115,17 @@ pub trait Platform {
     fn is_noexec(&self, _directory: &Path) -> bool {
         false
     }
+
+    /// Returns the path of a file without symbolic links.
+    ///
+    /// # Errors
+    /// The file cannot be reached.
+    fn real_path(&self, path: &Path) -> io::Result<PathBuf> {
+        path.canonicalize()
+    }
+
+    /// Asks for a pipe to hold so many bytes.
+    fn enlarge_pipe(&self, _pipe: &io::PipeWriter, _bytes: usize) {}
 
     /// Returns whether a thread of `process`, given by its directory in `/proc`, is known to wait only for input.
     fn waits_for_input(&self, _process: i32, _thread: &Path) -> bool {

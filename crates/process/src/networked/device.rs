@@ -11,14 +11,16 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use splitbrain_container::{NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_host::features::HostFeature;
+use splitbrain_sim::cluster::OutputPipe;
 
-use crate::launcher::guard_config;
+use crate::launcher::{guard_config, output_pipe};
 
 /// A node that was started, and whose guard may still be making the network.
 pub struct StartedNode {
     child: Child,
     /// The length that the log of the node had before this start.
     pub log_start: u64,
+    pub log_pipe: OutputPipe,
     socket: UnixStream,
 }
 
@@ -40,12 +42,13 @@ impl StartedNode {
         let attempt = || format!("start {}", namespaces.name);
         let (socket, theirs) = UnixStream::pair().map_err(SystemError::while_trying(attempt))?;
         let log_start = log.metadata().map_err(SystemError::while_trying(attempt))?.len();
-        command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(log);
+        let (log_pipe, stderr) = output_pipe(log).map_err(SystemError::while_trying(attempt))?;
+        command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(stderr);
         let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
         send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
         send_configs(&mut child, &guard_config(namespaces));
-        Ok(Self { child, log_start, socket })
+        Ok(Self { child, log_start, log_pipe, socket })
     }
 
     /// Waits until the guard has sent the network device, and the node's private directories.

@@ -23,6 +23,7 @@ use splitbrain_sim::cluster::{
     ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
 };
 
+use crate::launcher::output_pipe;
 use crate::networked::device::NodeNetwork;
 use crate::networked::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 use crate::pipes::NodePipes;
@@ -66,6 +67,7 @@ impl NetworkedHost {
 
 impl NetworkDevice for NetworkedHost {
     fn readiness_probe(&mut self) -> &mut ReadinessProbe {
+        self.pipes.flush_log();
         &mut self.readiness
     }
 
@@ -86,17 +88,25 @@ impl NetworkDevice for NetworkedHost {
 
     fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
         let start = || {
-            let output = tempfile::tempfile()?;
-            let apart = if errors == ErrorStream::Apart { Some(tempfile::tempfile()?) } else { None };
+            let mut files = Vec::new();
+            let mut pipes = Vec::new();
+            let mut capture = || {
+                let file = tempfile::tempfile()?;
+                let (pipe, writer) = output_pipe(file.try_clone()?)?;
+                files.push(file);
+                pipes.push(pipe);
+                io::Result::Ok(writer)
+            };
+            let stdout = capture()?;
+            let stderr = if errors == ErrorStream::Apart { capture()? } else { stdout.try_clone()? };
             let mut command = node_command(&self.executable, std::process::id());
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);
             }
             command.arg("within").arg(self.network.first.to_string());
             command.arg(std::env::current_dir()?).arg("--").args(words);
-            command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?);
-            let child = command.stderr(apart.as_ref().unwrap_or(&output).try_clone()?).spawn()?;
-            std::io::Result::Ok(NodeCommand::Process { child, files: [output].into_iter().chain(apart).collect() })
+            command.process_group(0).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
+            io::Result::Ok(NodeCommand::Process { child: command.spawn()?, files, pipes })
         };
         start().map_err(SystemError::while_trying(|| format!("run `{}`", words.join(" "))))
     }

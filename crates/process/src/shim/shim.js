@@ -507,6 +507,18 @@ function takeOver(ofNodes, handed) {
   // Of a program that ends, what it has said last is shown.
   process.on('exit', sendOutput);
 
+  // -- Standard error ---------------------------------------------------------------------------------------------------
+
+  // Node.js would write to a full pipe later, in another step.
+  const stderr = new Writable({
+    write(chunk, _encoding, callback) {
+      for (let written = 0; written < chunk.length;) written += writeSync(2, chunk, written);
+      callback();
+    },
+  });
+  Object.assign(stderr, { fd: 2, isTTY: false });
+  Object.defineProperty(process, 'stderr', { value: stderr, configurable: true });
+
   // -- Standard input ---------------------------------------------------------------------------------------------------
 
   const input = new Readable({ read() {} });

@@ -40,6 +40,10 @@ pub fn of_outside_file(node: NodeName, usage: OutsideUse, path: &Path) -> Gap {
             (Impact::LaterChecks, format!("read unsynced data in {file} that was written before its crash"))
         }
         OutsideUse::SyncedData => (Impact::Warning, format!("read data in {file} that was synced before its crash")),
+        OutsideUse::PossibleRecord => (
+            Impact::Warning,
+            format!("wrote unsynced data to {file} before its crash, which a command read afterwards"),
+        ),
         OutsideUse::PossibleData => {
             (Impact::Warning, format!("wrote {file} before its crash, and no data in {{data}}"))
         }

@@ -47,7 +47,11 @@ impl Supervisor {
     }
 
     fn actor_of(&self, tid: Tid) -> Actor {
-        if self.tasks.process_of(tid).command.is_some_and(is_script_command) { Actor::Script } else { Actor::System }
+        match self.tasks.process_of(tid).command {
+            Some(command) if is_script_command(command) => Actor::Script,
+            Some(_) => Actor::Request,
+            None => Actor::Server,
+        }
     }
 
     /// Follows a file that was created or opened for writing, if it is outside and survives a crash.
@@ -154,7 +158,7 @@ impl Supervisor {
     }
 
     pub fn note_listener(&mut self, tid: Tid) {
-        if self.actor_of(tid) == Actor::System
+        if self.actor_of(tid) != Actor::Script
             && let Some(outside) = self.outside_files()
         {
             outside.note_listener();

@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_disk::HostInode;
-use splitbrain_host::original_file::OriginalFile;
 
-use crate::machine::changed_files::ChangeJournal;
 use crate::machine::journal::{Journal, JournalEntry};
 use crate::machine::mounts::{Mount, Mounts};
 
@@ -53,7 +51,7 @@ pub(super) struct Record {
 
 /// All files that a node has looked at or changed.
 pub struct Inodes {
-    pub(super) node: NodeName,
+    pub node: NodeName,
     pub mounts: Mounts,
     records: BTreeMap<HostInode, Record>,
     /// How many files have got their number from each name, by the hash of that.
@@ -62,12 +60,6 @@ pub struct Inodes {
     /// For each date that stands for the real times of files, those of the file that has shown it last.
     pub hidden_times: BTreeMap<i64, Timestamps>,
     journal: Option<Journal>,
-    /// `None` in a sandbox, whose files all end with the attempt.
-    pub change_journal: Option<ChangeJournal>,
-    /// The directory of the journal, which holds all files of the run.
-    pub directory_of_nodes: Option<PathBuf>,
-    /// The user's files that this node has removed, by length.
-    pub(super) removed_originals: BTreeMap<u64, Vec<OriginalFile>>,
     /// What has changed in this step.
     changed: BTreeSet<HostInode>,
     has_read_journal: bool,
@@ -85,21 +77,15 @@ impl Inodes {
             hidden_times: BTreeMap::new(),
             last_created: (range + 1) << 29,
             journal: None,
-            change_journal: None,
-            directory_of_nodes: None,
-            removed_originals: BTreeMap::new(),
             changed: BTreeSet::new(),
             has_read_journal: false,
         }
     }
 
-    /// Shares file times with the other nodes.
-    pub fn open_journal(&mut self, path: &Path) {
+    /// Shares file times with the other nodes. Returns `false` if the journal is out of reach, as in a sandbox.
+    pub fn open_journal(&mut self, path: &Path) -> bool {
         self.journal = Journal::open(path);
-        self.directory_of_nodes = path.parent().map(Path::to_owned);
-        if self.journal.is_some() {
-            self.change_journal = path.parent().and_then(|nodes| ChangeJournal::new(nodes, self.mounts.clone()));
-        }
+        self.journal.is_some()
     }
 
     /// Returns the virtual number of a file. At first sight it is derived from `name`, so that it does not

@@ -5,8 +5,7 @@
 //! | `limits.rs` | resource limits |
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
-//! | `removed_files.rs` | reports the removal of a user's file to the master |
-//! | `changed_files.rs` | describes the files of the host that programs change, for a rerun |
+//! | `host_entries/` | the host's entries in the private directories |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
@@ -17,9 +16,9 @@
 //!
 //! Deliberately missing: a virtual CPU model, and copies of the host's other files.
 
-mod changed_files;
 mod file_locks;
 mod file_times;
+pub mod host_entries;
 pub mod inodes;
 pub mod ipc_ids;
 mod journal;
@@ -27,7 +26,6 @@ pub mod limits;
 pub mod mounts;
 pub mod paths;
 mod process_files;
-mod removed_files;
 pub mod sparse_files;
 mod substitutes;
 mod system_files;

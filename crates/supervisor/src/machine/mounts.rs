@@ -54,7 +54,6 @@ pub const PRIVATE: [&Mount; 3] = [&TMP, &SHARED_MEMORY, &RUN];
 const TABLE: [&Mount; 10] = [&ROOT, &PROC, &SYS, &CGROUP, &DEV, &TERMINALS, &SHARED_MEMORY, &RUN, &TMP, &NODES];
 
 /// The mounts by the host's device numbers.
-#[derive(Clone)]
 pub struct Mounts(Vec<(u64, &'static Mount)>);
 
 impl Mounts {
@@ -71,6 +70,11 @@ impl Mounts {
 
     pub fn of_device(&self, device: u64) -> &'static Mount {
         self.0.iter().find(|(known, _)| *known == device).map_or(&ROOT, |(_, mount)| mount)
+    }
+
+    /// Returns the devices that do not appear as part of `/`.
+    pub fn special_devices(&self) -> Vec<u64> {
+        self.0.iter().map(|(device, _)| *device).filter(|device| *self.of_device(*device) != ROOT).collect()
     }
 
     /// Returns whether a FIFO on this device is an anonymous pipe.

@@ -14,6 +14,7 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::NULL;
+use crate::arch;
 use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::system_files::has_virtual_files;
@@ -110,7 +111,11 @@ impl Supervisor {
             },
         };
         let dirfd = arg.dirfd.map_or(Fd::CWD, |index| Fd::from_arg(args[index]));
+        self.host_entries.note_lookup(&given, syscall.number(), last_link);
         let mut target = self.locate_path(tid, dirfd, given, last_link)?;
+        if let (LastLink::Keep, PathTarget::Host(path)) = (last_link, &mut target) {
+            self.look_through_host_link(tid, dirfd, syscall.number(), path);
+        }
         if let (Some(namespaces), PathTarget::Host(path)) = (&mut self.namespaces, &mut target)
             && let Some(mut resolved) = path.resolved.take()
         {
@@ -118,6 +123,32 @@ impl Supervisor {
             namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
         }
         Ok(target)
+    }
+
+    /// Lets a lookup that does not follow links reach the host's entry, if it ends at the link that stands for that.
+    fn look_through_host_link(&mut self, tid: Tid, dirfd: Fd, syscall: i64, path: &mut HostPath) {
+        // A second name for the link serves as one for the original, which is on another mount.
+        if path.given.is_empty() || [arch::SYS_link, libc::SYS_linkat].contains(&syscall) {
+            return;
+        }
+        let name_length = path.given.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
+        let name = &path.given[..name_length];
+        let has_slash = name_length < path.given.len();
+        let link = match has_slash.then(|| self.locate_path(tid, dirfd, name.to_vec(), LastLink::Keep)) {
+            None => path.for_supervisor.clone(),
+            Some(Ok(PathTarget::Host(link))) => link.for_supervisor,
+            Some(_) => return,
+        };
+        let Some(entry) = self.host_entry_at(&link) else { return };
+        if ![arch::SYS_readlink, libc::SYS_readlinkat].contains(&syscall) {
+            self.host_entries.note_inspection(name, &link, &entry);
+        }
+        // With a slash at the end, the kernel follows the link itself.
+        if !has_slash {
+            path.resolved = self.resolve_mounts(tid, dirfd, entry.in_node.as_os_str().as_bytes(), LastLink::Keep);
+            path.for_supervisor = path.resolved.as_ref().map_or(entry.in_node, |resolved| resolved.on_host.clone());
+            path.is_translated = true;
+        }
     }
 
     pub fn locate_path(

@@ -107,7 +107,9 @@ impl Supervisor {
         let output = File::create(output)?;
         let errors = if errors_apart { File::create(errors)? } else { output.try_clone()? };
         for file in [&output, &errors] {
-            self.note_created(HostInode::of(&file.metadata()?));
+            let inode = HostInode::of(&file.metadata()?);
+            self.note_created(inode);
+            self.captured_output.add_command_output(inode);
         }
         let virtual_pid = self.tasks.allocate_virtual_pid();
         let pid = self.spawn(words, [stdin, output.into(), errors.into()], virtual_pid, None)?;

@@ -183,7 +183,8 @@ impl Supervisor {
             (Some(request.aio_offset.cast_unsigned()), request.aio_rw_flags.cast_signed() & !RWF_APPEND);
         let length = Iovec::total_length(buffers);
         let write = self.begin_disk_write(tid, descriptor, &|_| Some(RequestedWrite { offset, length, flags }))?;
-        let written = copy_chunks(buffers, request.aio_offset, |address, length, offset| {
+        let start = self.end_of_output(tid, descriptor).map_or(request.aio_offset, u64::cast_signed);
+        let written = copy_chunks(buffers, start, |address, length, offset| {
             file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
         });
         if written <= 0 {

@@ -128,6 +128,9 @@ impl Supervisor {
         if let Some((mount, path)) = self.private_root(&own) {
             entries.retain(|(_, entry)| !self.is_from_host(mount, &path, entry));
         }
+        if let Some(private) = self.host_entries.unfolded_from(directory) {
+            entries.retain(|(name, _)| private.join(name).symlink_metadata().is_ok());
+        }
         entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let mut listing = vec![self.describe_entry(".".into(), &own)];
         let in_node = self.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
@@ -144,7 +147,9 @@ impl Supervisor {
                 _ => {
                     let mounted = self.through_mounts(in_node.as_ref().map(|it| it.join(&name)).as_deref());
                     let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
-                    file.map(|file| self.describe_entry(name, &file))
+                    let is_link = file.as_ref().is_some_and(Metadata::is_symlink);
+                    let original = if is_link { self.host_entry_at(&entry.path()) } else { None };
+                    original.map(|it| it.metadata).or(file).map(|file| self.describe_entry(name, &file))
                 }
             });
         }

@@ -65,6 +65,7 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             }
             // As in `open`. On a pipe the flag means something else.
             let is_file = matches!(supervisor.descriptor(tid, syscall.fd())?.kind, FileKind::Regular);
+            let arg = supervisor.with_append_kept(tid, syscall).map_or(arg, |corrected| corrected.args()[2]);
             rewrite(syscall.with_arg(2, if is_file { arg & !(libc::O_DIRECT as u64) } else { arg }))
         }
         libc::F_SETOWN => {

@@ -2,7 +2,6 @@
 //! notes the new file times.
 
 use std::fs::Metadata;
-use std::path::Path;
 
 use nix::libc;
 use rustix::fs::{AtFlags, CWD, utimensat};
@@ -10,6 +9,7 @@ use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Timespec, Timeval};
+use crate::action::SyscallAction::Return;
 use crate::action::{Handled, on_success, rewrite};
 use crate::arch;
 use crate::ids::Tid;
@@ -43,11 +43,17 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = if syscall.number() == libc::SYS_unlinkat { PathArg::FIRST_AT } else { PathArg::FIRST };
     let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Entry)?;
+    let wants_directory = match syscall.number() {
+        libc::SYS_unlinkat => syscall.args()[2] as i32 & libc::AT_REMOVEDIR != 0,
+        number => number == arch::SYS_rmdir,
+    };
+    if let Some(result) = supervisor.remove_host_entry(&path.for_supervisor, wants_directory) {
+        return result.map(|()| Return(0));
+    }
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
     if let Some(file) = &file {
-        supervisor.keep_if_moved(&path.for_supervisor, file);
-        supervisor.report_removal(&path.for_supervisor, file);
+        supervisor.before_removal(&path.for_supervisor, file);
     }
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
@@ -89,7 +95,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         && file.is_some()
         && let Some(replaced) = &replaced
     {
-        supervisor.keep_if_moved(to, replaced);
+        supervisor.before_replacement(to, replaced);
     }
     on_success(supervisor.with_host_path(tid, syscall, old_arg, &old)?, move |supervisor, result| {
         supervisor.finish_change(change);
@@ -112,6 +118,10 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
     let (path, rewritten) = target(supervisor, tid, syscall, arg)?;
+    if supervisor.captured_output.is_at(tid, &path.for_supervisor) {
+        // The program takes it for a regular file, so it would not expect an error.
+        return Ok(Return(0));
+    }
     let Ok(file) = path.metadata() else { return rewrite(rewritten) };
     let change = match syscall.number() {
         libc::SYS_fallocate => supervisor.begin_allocate(&path.for_supervisor, &file, syscall)?,
@@ -214,7 +224,13 @@ fn target(
     syscall: &Registers,
     arg: Option<(PathArg, LastLink)>,
 ) -> Result<(HostPath, Registers), Errno> {
-    let Some((arg, last_link)) = arg else { return Ok((HostPath::of_fd(tid, syscall.fd()), *syscall)) };
+    let Some((arg, last_link)) = arg else {
+        let path = HostPath::of_fd(tid, syscall.fd());
+        if let Ok(file) = path.metadata() {
+            supervisor.before_change_through(tid, syscall.fd(), HostInode::of(&file));
+        }
+        return Ok((path, *syscall));
+    };
     let path = supervisor.locate_for_change(tid, syscall, arg, last_link)?;
     let rewritten = supervisor.with_host_path(tid, syscall, arg, &path)?;
     Ok((path, rewritten))
@@ -235,19 +251,17 @@ impl Supervisor {
                 // After a failed removal, a file at the path would not be the program's.
                 let may_create =
                     [SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2].contains(&syscall.number());
-                if may_create || path.for_supervisor.symlink_metadata().is_ok() {
+                let entry = path.for_supervisor.symlink_metadata().ok();
+                let is_output = entry.as_ref().is_some_and(|it| self.captured_output.contains(HostInode::of(it)));
+                if is_output && link == LastLink::Entry {
+                    return Err(Errno::PERM);
+                }
+                if may_create || entry.is_some() {
                     self.before_change(&path.for_supervisor, path.last_link);
                 }
                 Ok(path)
             }
             PathTarget::Virtual(_) => Err(Errno::PERM),
-        }
-    }
-
-    /// Notes that a program is about to create, change or remove the file at a path.
-    pub fn before_change(&mut self, path: &Path, link: LastLink) {
-        if let Some(journal) = &mut self.inodes.change_journal {
-            journal.note_change(path, link == LastLink::Follow);
         }
     }
 

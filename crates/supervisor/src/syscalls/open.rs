@@ -57,10 +57,14 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
                 return supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed());
             }
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
-            let buffered = syscall.with_arg(arg.path + 1, (flags - OFlags::DIRECT).bits().into());
-            let is_rewritten = path.is_translated || flags.contains(OFlags::DIRECT);
-            let rewritten = supervisor.with_host_path(tid, &buffered, arg, &path)?;
-            open_host_file(supervisor, tid, rewritten, path, flags)
+            let mut allowed = flags - OFlags::DIRECT;
+            if may_overwrite(flags) && supervisor.captured_output.is_at(tid, &path.for_supervisor) {
+                allowed = (allowed - OFlags::TRUNC) | OFlags::APPEND;
+            }
+            let is_rewritten = path.is_translated || allowed != flags;
+            let with_flags = syscall.with_arg(arg.path + 1, allowed.bits().into());
+            let rewritten = supervisor.with_host_path(tid, &with_flags, arg, &path)?;
+            open_host_file(supervisor, tid, rewritten, path, allowed)
                 .unwrap_or_else(|| if is_rewritten { rewrite(rewritten) } else { Ok(PassThrough) })
         }
     }
@@ -68,6 +72,11 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
 
 fn is_for_writing(flags: OFlags) -> bool {
     flags & OFlags::ACCMODE != OFlags::RDONLY && !flags.contains(OFlags::PATH)
+}
+
+fn may_overwrite(flags: OFlags) -> bool {
+    let is_new = flags.contains(OFlags::CREATE | OFlags::EXCL);
+    !is_new && (flags.contains(OFlags::TRUNC) || is_for_writing(flags) && !flags.contains(OFlags::APPEND))
 }
 
 fn check_virtual_open(file: &VirtualFile, flags: OFlags) -> Result<(), Errno> {
@@ -106,10 +115,7 @@ fn open_host_file(
         return Some(Err(Errno::NXIO));
     }
     if supervisor.is_terminal(HostInode::of(&file)) {
-        // `echo > /dev/stderr` must not overwrite the log.
-        let appending = (flags - OFlags::TRUNC - OFlags::DIRECT) | OFlags::APPEND;
-        let position = if open.number() == arch::SYS_open { 1 } else { 2 };
-        return Some(rewrite(open.with_arg(position, appending.bits().into())));
+        return Some(rewrite(open));
     }
     let is_cache =
         || path.for_supervisor.parent().is_some_and(|it| it.ends_with(BYTECODE_CACHE) && supervisor.hides_cache(it));
@@ -125,7 +131,7 @@ fn open_host_file(
             supervisor.finish_change(change);
             supervisor.note_opened_for_writing(&file);
             // A path such as `/dev/stdout` leads to a file that is open already.
-            if !path.is_translated {
+            if !path.is_translated || !path.for_supervisor.starts_with("/proc") {
                 supervisor.follow_if_outside(&path.for_supervisor, flags);
             }
             if flags.contains(OFlags::TRUNC) {

@@ -108,6 +108,8 @@ const FCNTL_RULES: &[&[Test]] = &[
     &[is(1, F_OFD_GETLK)], &[is(1, F_OFD_SETLK)], &[is(1, F_OFD_SETLKW)],
     &[is(1, F_SETOWN)], &[is(1, F_GETOWN)], &[is(1, fcntl::F_SETOWN_EX)], &[is(1, fcntl::F_GETOWN_EX)],
     &[is(1, F_SETLEASE)], &[is(1, F_NOTIFY)],
+    // For `captured_output/`.
+    &[is(1, F_SETFL), Test { mask: O_APPEND as u32, ..is(2, 0) }],
     &[is(1, F_SETFL), Test { mask: O_NONBLOCK as u32, ..is(2, 0) }],
 ];
 

@@ -100,9 +100,7 @@ fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descr
             && let Ok(PathTarget::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
         {
             supervisor.note_new_entry(&path);
-            if let Some(journal) = &mut supervisor.inodes.change_journal {
-                journal.note_creation(&path.for_supervisor);
-            }
+            supervisor.record_bound_socket(&path.for_supervisor);
         }
         Ok(result)
     })

@@ -9,7 +9,7 @@ use rustix::io::{Errno, ioctl_fionread};
 use rustix::net::sockopt::Timeout;
 
 use crate::abi::{Iovec, NULL};
-use crate::action::SyscallAction::{Block, PassThrough, Return};
+use crate::action::SyscallAction::{Block, PassAs, PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::writes::RequestedWrite;
@@ -29,8 +29,14 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     supervisor.note_hidden_write(&file);
+    supervisor.seek_to_end_of_output(tid, &file);
     match &file.kind {
+        FileKind::Regular if syscall.args()[2] != 0 && supervisor.captured_output.contains(file.inode) => {
+            supervisor.note_modified(file.inode);
+            append_to_output(supervisor, tid, syscall, &file)
+        }
         FileKind::Regular if syscall.args()[2] != 0 => {
+            supervisor.before_change_through(tid, file.fd, file.inode);
             let write = supervisor.begin_disk_write(tid, &file, &|it| request_of_write(it, tid, syscall))?;
             supervisor.note_modified(file.inode);
             supervisor.with_disk_write(syscall, write, PassThrough)
@@ -44,6 +50,28 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file),
         _ => Ok(PassThrough),
     }
+}
+
+/// Writes to the end of captured output, whatever the position or the offset is.
+fn append_to_output(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
+    if [libc::SYS_pwrite64, libc::SYS_pwritev, libc::SYS_pwritev2].contains(&syscall.number()) {
+        let end = supervisor.end_of_output(tid, file).ok_or(Errno::SPIPE)?;
+        return Ok(PassAs(syscall.with_arg(3, end), Box::new(|_, _| ())));
+    }
+    Ok(PassThrough)
+}
+
+/// Prepares `sendfile`, `splice` or `copy_file_range` for the file to which it writes.
+fn before_copy(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, target: &Descriptor) -> Result<(), Errno> {
+    let has_offset =
+        [libc::SYS_splice, libc::SYS_copy_file_range].contains(&syscall.number()) && syscall.args()[3] != NULL;
+    if has_offset && supervisor.captured_output.contains(target.inode) {
+        // The program then falls back on writes, as it does for a pipe.
+        return Err(Errno::INVAL);
+    }
+    supervisor.before_change_through(tid, target.fd, target.inode);
+    supervisor.seek_to_end_of_output(tid, target);
+    Ok(())
 }
 
 fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<RequestedWrite> {
@@ -139,6 +167,7 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     if let Some(handled) = ip_splice::splice(supervisor, tid, syscall, &from, &to) {
         return handled;
     }
+    before_copy(supervisor, tid, syscall, &to)?;
     let write = supervisor.begin_disk_write(tid, &to, &|it| request_of_copy(it, tid, syscall, &from))?;
     let action = splice_in_kernel(supervisor, tid, syscall, from, to, flags)?;
     supervisor.with_disk_write(syscall, write, action)
@@ -197,6 +226,7 @@ pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
         *syscall
     };
     supervisor.check_disk_read(tid, &source)?;
+    before_copy(supervisor, tid, syscall, &target)?;
     let write = supervisor.begin_disk_write(tid, &target, &|it| request_of_copy(it, tid, syscall, &source))?;
     let action = on_success(copy, move |supervisor, copied| {
         if copied > 0 {

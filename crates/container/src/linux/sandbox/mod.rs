@@ -68,6 +68,8 @@ pub struct Sandbox {
     pub may_link: bool,
     /// The file for a [`SandboxReport`], outside of the sandbox.
     pub report: PathBuf,
+    /// The file that receives the program's standard error, directly or through a pipe.
+    pub log: PathBuf,
 }
 
 /// Why a sandbox has ended its program, or has not started it.
@@ -139,6 +141,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
 fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &File) -> io::Result<ExitStatus> {
     set_pdeathsig(Signal::SIGKILL)?;
     set_child_subreaper(true)?;
+    let log = File::open(&sandbox.log).ok();
     if let Some(folders) = &sandbox.folders {
         folders.mount_as_root_folder()?;
     }
@@ -151,7 +154,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
     close_stdin_and_stdout(null)?;
     // Without a sandbox the directory is on a file system of the host, which others may have filled.
     let own_disk = sandbox.folders.as_ref().map(|_| sandbox.working_folder.as_path());
-    let status = sandbox.limits.watch(program, own_disk)?.unwrap_or_else(|limit| {
+    let status = sandbox.limits.watch(program, own_disk, log.as_ref())?.unwrap_or_else(|limit| {
         SandboxReport::Exceeded(limit).write(report);
         ExitStatus::from_raw(libc::SIGKILL)
     });

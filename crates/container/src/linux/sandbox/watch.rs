@@ -4,6 +4,7 @@
 //! time, so a busy machine changes no mark.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::os::fd::AsFd as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
@@ -12,7 +13,7 @@ use std::{fs, io};
 
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::unistd::Pid;
-use rustix::fs::{fstat, statvfs};
+use rustix::fs::statvfs;
 use rustix::process::{PidfdFlags, WaitOptions, pidfd_open, wait};
 use serde::{Deserialize, Serialize};
 
@@ -72,13 +73,18 @@ impl ResourceLimits {
 
     /// Waits until the child `program` ends or goes over a limit. Reaps all other children meanwhile. `disk` is a
     /// directory on the file system that only the program fills.
-    pub(super) fn watch(&self, program: Pid, disk: Option<&Path>) -> io::Result<Result<ExitStatus, ExceededLimit>> {
+    pub(super) fn watch(
+        &self,
+        program: Pid,
+        disk: Option<&Path>,
+        log: Option<&File>,
+    ) -> io::Result<Result<ExitStatus, ExceededLimit>> {
         let id = rustix::process::Pid::from_raw(program.as_raw()).expect("a child has an id");
         let end = pidfd_open(id, PidfdFlags::empty())?;
         for polls in 1.. {
             // An error is ignored: a signal only makes this poll early.
             let _ = poll(&mut [PollFd::new(end.as_fd(), PollFlags::POLLIN)], POLL_MS);
-            if let Some(limit) = self.exceeded(disk, polls * u64::from(POLL_MS) / 1_000) {
+            if let Some(limit) = self.exceeded(disk, log, polls * u64::from(POLL_MS) / 1_000) {
                 return Ok(Err(limit));
             }
             while let Some((child, status)) = wait(WaitOptions::NOHANG)? {
@@ -90,10 +96,10 @@ impl ResourceLimits {
         unreachable!("the polls have no end")
     }
 
-    fn exceeded(&self, disk: Option<&Path>, seconds: u64) -> Option<ExceededLimit> {
+    fn exceeded(&self, disk: Option<&Path>, log: Option<&File>, seconds: u64) -> Option<ExceededLimit> {
         let (own, processes) = own_and_descendants();
         let sum = |part: fn(&Usage) -> u64| processes.iter().map(part).sum::<u64>();
-        let log = fstat(io::stderr()).map_or(0, |log| u64::try_from(log.st_size).unwrap_or(0));
+        let log = log.and_then(|log| log.metadata().ok()).map_or(0, |log| log.len());
         // The exact count of shared pages is slow, so it is made only if the simple sum is too large.
         let has_much_memory = sum(|process| process.resident_bytes) > self.memory_bytes
             && processes.iter().map(Usage::proportional_bytes).sum::<u64>() > self.memory_bytes;

@@ -6,6 +6,7 @@ mod waiting;
 use std::collections::BTreeSet;
 use std::ffi::CString;
 use std::fs::Metadata;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
@@ -13,11 +14,12 @@ use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 use std::{env, fs, io};
 
+use nix::fcntl::{FcntlArg, fcntl};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, gettid};
-use rustix::fs::{AtFlags, CWD, StatVfsMountFlags, StatxFlags, statvfs, statx};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, StatVfsMountFlags, StatxFlags, statvfs, statx};
 
 use super::{Platform, ProcessMark};
 
@@ -122,6 +124,17 @@ impl Platform for Linux {
         let status = statx(CWD, path, flags, StatxFlags::BTIME).ok()?;
         let time = Duration::new(status.stx_btime.tv_sec.try_into().ok()?, status.stx_btime.tv_nsec);
         (status.stx_mask & StatxFlags::BTIME.bits() != 0).then(|| SystemTime::UNIX_EPOCH + time)
+    }
+
+    /// This takes three syscalls, and `canonicalize` one for each component.
+    fn real_path(&self, path: &Path) -> io::Result<PathBuf> {
+        let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+        fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
+    }
+
+    fn enlarge_pipe(&self, pipe: &io::PipeWriter, bytes: usize) {
+        // If this fails, its writers merely block more often.
+        let _ = fcntl(pipe, FcntlArg::F_SETPIPE_SZ(bytes.try_into().unwrap_or(i32::MAX)));
     }
 
     fn is_noexec(&self, directory: &Path) -> bool {

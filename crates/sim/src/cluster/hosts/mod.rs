@@ -16,6 +16,7 @@ mod loops;
 mod mailbox;
 mod memory;
 mod networked;
+mod output_pipe;
 mod placeholders;
 mod waits;
 mod wall_clock;
@@ -31,6 +32,7 @@ pub use memory::MemoryHost;
 pub use networked::{
     CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
 };
+pub use output_pipe::OutputPipe;
 pub use placeholders::{Servers, fill_in_with_network, is_service_list};
 pub use waits::{OngoingWait, RunPosition, Waits};
 pub use wall_clock::WallClock;

@@ -14,6 +14,8 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::supervisor::{CommandExit, output_files};
 
+use crate::cluster::hosts::output_pipe::OutputPipe;
+
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
 pub enum NodeCommand {
     /// A command in real time.
@@ -22,6 +24,8 @@ pub enum NodeCommand {
         child: Child,
         /// Its standard output, and its standard error if that has a file of its own.
         files: Vec<File>,
+        /// The pipes that fill these files.
+        pipes: Vec<OutputPipe>,
     },
     /// A command that the supervisor of the node runs: its number, the directory of its output files, and its exit.
     Supervised(u64, PathBuf, ExitSlot),
@@ -83,8 +87,11 @@ impl NodeCommand {
     fn read(&mut self) -> io::Result<(CommandResult, Option<LateOutput>)> {
         let with_length = |file: File| file.metadata().map(|metadata| (file, metadata.len()));
         let (code, files, group) = match self {
-            Self::Process { child, files } => {
+            Self::Process { child, files, pipes } => {
                 let code = child.try_wait()?.map(|status| status.code().unwrap_or(1));
+                for pipe in pipes {
+                    pipe.flush();
+                }
                 let files = std::mem::take(files).into_iter().map(with_length).collect::<io::Result<Vec<_>>>()?;
                 (code, files, code.map(|_| group_of(child)))
             }

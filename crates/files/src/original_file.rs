@@ -12,8 +12,7 @@ use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
-
-use crate::platform::{NO_ATIME, platform};
+use splitbrain_host::platform::{NO_ATIME, platform};
 
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.
 pub const REMOVED_FILES: &str = "removed-files";

@@ -14,8 +14,9 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
 
-use splitbrain_host::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
 use splitbrain_host::platform::platform;
+
+use crate::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
 
 /// The number of entries that are listed below one of the user's directories, nearest first.
 const MAX_LISTED: usize = 10_000;
@@ -38,7 +39,7 @@ fn clues_of_copy(path: &Path, length: u64) -> [Clue; 2] {
 }
 
 /// The user files that nodes may move. The runs of a search share one list.
-pub(super) struct UserFiles {
+pub struct UserFiles {
     /// Later files are the work of nodes.
     started: SystemTime,
     listed: BTreeSet<PathBuf>,
@@ -81,7 +82,7 @@ impl UserFiles {
     }
 
     /// Adds the files whose removal supervisors have reported in the directory of all nodes.
-    pub fn add_removed(&mut self, nodes: &Path) {
+    pub(super) fn add_removed(&mut self, nodes: &Path) {
         let path = nodes.join(REMOVED_FILES);
         let Ok(lines) = fs::read_to_string(&path) else { return };
         // It describes the host, so it must not stay in the record.
@@ -107,7 +108,7 @@ impl UserFiles {
 
     /// Returns whether a file of a node is a user file that has left its place. `directory` is when the
     /// node's data directory was created.
-    pub fn was_moved(&mut self, path: &Path, file: &Metadata, directory: Option<SystemTime>) -> bool {
+    pub(super) fn was_moved(&mut self, path: &Path, file: &Metadata, directory: Option<SystemTime>) -> bool {
         // Nothing is listed for confined programs, which cannot move the user's files.
         if self.listed.is_empty() {
             return false;

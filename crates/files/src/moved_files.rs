@@ -15,17 +15,17 @@ use splitbrain_container::PRIVATE_DIRECTORIES;
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_host::fixed_modes;
-use splitbrain_host::original_file::{Fingerprint, removed_data_directory};
 use splitbrain_host::platform::platform;
 use splitbrain_host::progress_line::print_over_progress;
 
-use crate::user_files::{UserFiles, files_below};
+use crate::original_file::{Fingerprint, removed_data_directory};
+use crate::originals::{UserFiles, files_below};
 
 /// The file in the directory of all nodes that has the warnings about saved files, one per line.
 pub const SAVED_FILES: &str = "saved-files";
 
 /// The directories of a node that end with the run. Dropping this saves the files that were moved there.
-pub(super) struct NodeDirectories {
+pub struct NodeDirectories {
     node: NodeName,
     /// The private directories, in the order of [`PRIVATE_DIRECTORIES`], if the node has a network.
     private: Option<[OwnedFd; 3]>,
@@ -49,6 +49,7 @@ fn identity_of(path: &Path, file: &Metadata) -> FileIdentity {
 }
 
 impl NodeDirectories {
+    /// Takes the data directory of a node. `nodes` is the directory of all nodes.
     pub fn new(node: NodeName, data: PathBuf, nodes: &Path, user_files: &Rc<RefCell<UserFiles>>) -> Self {
         let data_born = data.metadata().ok().and_then(|status| platform().birth_time(&data, &status));
         let (nodes, user_files) = (nodes.to_owned(), Rc::clone(user_files));

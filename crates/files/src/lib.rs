@@ -1,0 +1,30 @@
+//! Tracks the user's files that nodes change, move or remove, so that `master` never destroys one.
+//!
+//! Supervisors record what their programs do, and the master acts on these records:
+//!
+//! | subject | in a supervisor | shared | in the master |
+//! |---|---|---|---|
+//! | changes outside the run, which a rerun must undo | `recorder.rs` | `journal.rs` | `undo.rs` |
+//! | files moved into directories that end with the run | `removals.rs` | `original_file.rs` | `originals.rs` recognizes them, and `moved_files.rs` saves them |
+//!
+//! Only `undo.rs` changes a file of the user's, and only if the journal explains every change of that file.
+//!
+//! Deliberately missing: protection from the nodes' own writes, which reach the user's files as they would without
+//! splitbrain.
+
+mod journal;
+mod moved_files;
+mod original_file;
+mod originals;
+mod recorder;
+mod removals;
+#[cfg(test)]
+mod tests;
+mod undo;
+
+pub use journal::{NODE_ENTRIES, remove_journal};
+pub use moved_files::{NodeDirectories, SAVED_FILES};
+pub use originals::UserFiles;
+pub use recorder::{ChangeRecorder, PendingChange};
+pub use removals::RemovalRecorder;
+pub use undo::{OutsideChanges, UndoObstacle};

@@ -1,0 +1,119 @@
+//! The host's entries in a node's `/tmp` and `/dev/shm`. They are symbolic links, but programs see the originals.
+//!
+//! A program that finds a directory there may descend into it and remove everything, as `rm -r` does. That must not
+//! destroy the user's files. So once a node has *inspected* a directory, by a lookup that does not follow links, it
+//! removes files below it only from its own view: each link on the way is *unfolded* into a private directory of links,
+//! and the last link is removed. Any other removal reaches the host, as every write does.
+//!
+//! Deliberately missing: private copies of the host's files.
+
+pub mod state;
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
+use std::path::{Path, PathBuf};
+
+use rustix::io::Errno;
+use splitbrain_container::host_link_target;
+use splitbrain_disk::HostInode;
+
+use crate::action::errno_of;
+use crate::machine::host_entries::state::{HostEntry, in_real_directory};
+use crate::namespaces::path_map::LastLink;
+use crate::state::Supervisor;
+
+impl Supervisor {
+    /// Returns the file of the host that the entry at a path stands for.
+    pub fn host_entry_at(&self, path: &Path) -> Option<HostEntry> {
+        // Other nodes have no private directories.
+        self.network.as_ref()?;
+        let in_node = host_link_target(path)?;
+        let on_host = self.path_on_host(&in_node, LastLink::Keep);
+        let metadata = on_host.symlink_metadata().ok()?;
+        Some(HostEntry { in_node, on_host, metadata })
+    }
+
+    /// Removes an entry of the host from the node's view. Returns `None` if the kernel has to execute the removal.
+    pub fn remove_host_entry(&mut self, path: &Path, wants_directory: bool) -> Option<Result<(), Errno>> {
+        // This drops a slash at the end.
+        let entry = path.components().as_path();
+        if self.host_entry_at(entry).is_some_and(|original| original.metadata.is_dir()) {
+            return Some(self.remove_private(entry, wants_directory));
+        }
+        let (link, below) = self.protecting_link(entry)?;
+        Some(self.unfold_down_to(link, &below).and_then(|private| self.remove_private(&private, wants_directory)))
+    }
+
+    /// Returns the link through which the node has inspected a directory above an entry, and the rest of the entry's path.
+    fn protecting_link(&self, entry: &Path) -> Option<(PathBuf, PathBuf)> {
+        if self.host_entries.inspected.is_empty() {
+            return None;
+        }
+        let entry = in_real_directory(entry)?;
+        let is_own = self.inodes.was_created(HostInode::of(&entry.symlink_metadata().ok()?));
+        let mut found = None;
+        for (link, below) in self.host_entries.inspected_above(&entry) {
+            if below.as_os_str().is_empty() {
+                continue;
+            }
+            // Nodes may share a directory of the host, and must then be able to remove their own files from it.
+            if self.host_entries.is_unfolded(link) || !is_own && self.host_entry_at(link).is_some() {
+                found = Some((link.clone(), below.to_owned()));
+            }
+        }
+        found
+    }
+
+    /// Unfolds the links on the way from `link` to its descendant `below`. Returns the private path of that.
+    fn unfold_down_to(&mut self, link: PathBuf, below: &Path) -> Result<PathBuf, Errno> {
+        let mut private = link;
+        for name in below {
+            match self.host_entry_at(&private) {
+                Some(original) => self.unfold(&private, &original).map_err(errno_of)?,
+                None if self.host_entries.is_unfolded(&private) => {}
+                None => return Err(Errno::NOENT),
+            }
+            private.push(name);
+        }
+        Ok(private)
+    }
+
+    fn unfold(&mut self, link: &Path, original: &HostEntry) -> io::Result<()> {
+        let entries = fs::read_dir(&original.on_host)?;
+        fs::remove_file(link)?;
+        fs::create_dir(link)?;
+        for entry in entries {
+            let name = entry?.file_name();
+            symlink(original.in_node.join(&name), link.join(name))?;
+        }
+        fs::set_permissions(link, Permissions::from_mode(original.metadata.mode() | 0o700))?;
+        // Only root can keep another owner.
+        let _ = chown(link, Some(original.metadata.uid()), Some(original.metadata.gid()));
+        let directory = link.symlink_metadata()?;
+        let parent = link.parent().and_then(|parent| parent.metadata().ok());
+        self.note_created(HostInode::of(&directory));
+        self.inodes.inherit_mount(&directory, parent.as_ref());
+        self.host_entries.unfolded.insert(HostInode::of(&directory));
+        Ok(())
+    }
+
+    /// Removes an entry of a private directory. For a link to the host, it fails as it would for the original.
+    fn remove_private(&mut self, path: &Path, wants_directory: bool) -> Result<(), Errno> {
+        let entry = path.symlink_metadata().map_err(errno_of)?;
+        let original = self.host_entry_at(path);
+        let is_directory = original.as_ref().map_or(&entry, |original| &original.metadata).is_dir();
+        let has_entries = |it: HostEntry| fs::read_dir(it.on_host).is_ok_and(|mut entries| entries.next().is_some());
+        match (is_directory, wants_directory) {
+            (true, false) => return Err(Errno::ISDIR),
+            (false, true) => return Err(Errno::NOTDIR),
+            (true, true) if original.is_some_and(has_entries) => return Err(Errno::NOTEMPTY),
+            _ => {}
+        }
+        let removed = if entry.is_dir() { fs::remove_dir(path) } else { fs::remove_file(path) };
+        removed.map_err(errno_of)?;
+        self.host_entries.unfolded.remove(&HostInode::of(&entry));
+        self.note_unlinked(&entry);
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! Tells the recorders of splitbrain-files what programs do to the user's files.
+//!
+//! A handler announces the paths that its syscall may change, and they are examined again at the syscall's exit. If that
+//! takes another ptrace stop, the stop does not count, so threads run in the same order wherever their files are.
+
+pub mod state;
+
+use std::fs::Metadata;
+use std::path::Path;
+
+use nix::libc;
+use splitbrain_container::PROJECT_FOLDER;
+use splitbrain_disk::HostInode;
+use splitbrain_files::{ChangeRecorder, RemovalRecorder};
+
+use crate::action::SyscallAction;
+use crate::arch;
+use crate::descriptors::fd_link;
+use crate::ids::{Fd, Tid};
+use crate::namespaces::path_map::LastLink;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::user_files::state::FileRecorders;
+
+impl Supervisor {
+    /// Begins to record, in the directory of all nodes.
+    pub fn record_user_files(&mut self, nodes: &Path) {
+        let removals = RemovalRecorder::new(self.inodes.node, nodes.to_owned(), self.data_directory.clone());
+        // Without a working directory no path is below it.
+        let project = std::env::current_dir().unwrap_or_else(|_| PROJECT_FOLDER.into());
+        let changes = ChangeRecorder::new(nodes, project, self.inodes.mounts.special_devices());
+        self.user_files = changes.map(|changes| FileRecorders { changes, removals, pending: Vec::new() });
+    }
+
+    /// Announces that the current syscall may create, change or remove the file at a path.
+    pub fn before_change(&mut self, path: &Path, link: LastLink) {
+        let Some(FileRecorders { changes, pending, .. }) = &mut self.user_files else { return };
+        pending.extend(match link {
+            LastLink::Follow => changes.begin_file_change(path),
+            LastLink::Keep | LastLink::Entry => changes.begin_entry_change(path),
+        });
+    }
+
+    /// Announces that the current syscall may change an open file.
+    pub fn before_change_through(&mut self, tid: Tid, fd: Fd, file: HostInode) {
+        if self.user_files.as_ref().is_some_and(|it| it.changes.follows(file.device, file.inode)) {
+            self.before_change(fd_link(tid, fd).as_ref(), LastLink::Follow);
+        }
+    }
+
+    /// Extends the action for a syscall, so that the changes that its handler has announced are recorded.
+    pub fn recording_changes(&mut self, syscall: &Registers, action: SyscallAction) -> SyscallAction {
+        let Some(recorders) = self.user_files.as_mut().filter(|it| !it.pending.is_empty()) else { return action };
+        let pending = std::mem::take(&mut recorders.pending);
+        let original = *syscall;
+        action.followed_by(syscall, move |supervisor, result| {
+            let (Some(recorders), Ok(result)) = (&mut supervisor.user_files, u64::try_from(result)) else { return };
+            for change in pending {
+                let max_length = max_length_after(&original, result, change.length());
+                recorders.changes.finish(change, max_length);
+            }
+        })
+    }
+
+    /// Records the name of a Unix socket that a program has bound.
+    pub fn record_bound_socket(&mut self, path: &Path) {
+        if let Some(recorders) = &mut self.user_files {
+            recorders.changes.note_creation(path);
+        }
+    }
+
+    pub fn write_changes_of_step(&mut self) {
+        if let Some(recorders) = &mut self.user_files {
+            recorders.changes.end_step();
+        }
+    }
+
+    /// Notes that a file is about to be removed.
+    pub fn before_removal(&mut self, path: &Path, file: &Metadata) {
+        self.before_replacement(path, file);
+        if !self.inodes.was_created(HostInode::of(file))
+            && let Some(recorders) = &mut self.user_files
+        {
+            recorders.removals.report_removal(path, file);
+        }
+    }
+
+    /// Notes that a file is about to lose a name.
+    pub fn before_replacement(&self, path: &Path, file: &Metadata) {
+        if let Some(recorders) = &self.user_files {
+            recorders.removals.keep_if_moved(path, file, self.inodes.was_created(HostInode::of(file)));
+        }
+    }
+}
+
+/// Returns the greatest length of a file that a successful syscall explains.
+fn max_length_after(syscall: &Registers, result: u64, length_before: u64) -> u64 {
+    match syscall.number() {
+        arch::SYS_open | arch::SYS_creat | libc::SYS_openat => length_before,
+        libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile => length_before + result,
+        libc::SYS_pwrite64 | libc::SYS_pwritev => length_before.max(syscall.args()[3]) + result,
+        libc::SYS_truncate | libc::SYS_ftruncate => syscall.args()[1],
+        _ => u64::MAX,
+    }
+}

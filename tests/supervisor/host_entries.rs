@@ -1,0 +1,133 @@
+//! Tests that the host's entries in a node's private directories have their real types, and that the originals are safe.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::hosts::master_on;
+
+/// Creates the directory `$1`, the file `$1.file` and the link `$1.link`.
+const PREPARE: &str = "mkdir -p $1/a/b/c/d/e $1/empty; echo one > $1/top; echo two > $1/a/b/c/d/e/deep; \
+                       ln -s top $1/link; echo three > $1.file; ln -s ${1##*/}.file $1.link";
+const DESCRIBE: &str = "find $1* -printf '%p %y %l\\n' | sort; cat $1/top $1/a/b/c/d/e/deep $1.file";
+
+/// Lines of the shell that must print the same in a node as on the host. `$2` is an empty directory.
+const READERS: &str = "\
+stat -c %F $1 $1.file $1.link; readlink $1 $1.file $1.link; realpath $1/top $1.link
+find $1 $1.file -type f | sort
+cp -r $1 $2/r; cp -a $1 $2/a; cp -a $1.file $2/f; echo changed | tee $2/r/top $2/a/top $2/f; find $2 -type f | wc -l
+tar -cPf $2/t $1 $1.file; tar -tvPf $2/t | cut -c1 | sort | uniq -c
+dd iflag=nofollow status=none if=$1.file; dd iflag=nofollow status=none if=$1.link 2> /dev/null || echo refused
+rmdir $1 2> /dev/null || unlink $1 2> /dev/null || echo kept
+";
+
+/// Lines of the shell that remove files, after which the node and the host differ.
+const REMOVERS: [&str; 7] = [
+    "rm -rf $1 $1.file $1.link; test ! -e $1; test ! -e $1.file; mkdir $1; echo new > $1/top",
+    "rm -rf $1/; test ! -e $1",
+    "find $1 -type f | xargs rm; test ! -e $1/top; test $(find $1 -type d | wc -l) = 7",
+    "find $1 -depth -print0 | xargs -0 rm -d; test ! -e $1",
+    "mv $1 $2/moved; test ! -e $1; echo changed > $2/moved/top",
+    "mv $1 $1.renamed; test $(stat -c %F $1.renamed) = directory; rm -r $1.renamed",
+    "mkdir $2/${1##*/}; echo changed > $2/${1##*/}/top; tar -cC $2 ${1##*/} | tar -xC ${1%/*}; grep -q changed $1/top",
+];
+
+/// Entries in a directory of the host, and a working directory from which they are not shared.
+struct Entries {
+    directory: TempDir,
+    work: TempDir,
+}
+
+impl Entries {
+    fn new(parent: &str) -> Self {
+        let directory = tempfile::Builder::new().prefix("seed").tempdir_in(parent).unwrap();
+        let entries = Self { directory, work: tempfile::tempdir().unwrap() };
+        entries.on_host(PREPARE);
+        entries
+    }
+
+    fn on_host(&self, lines: &str) -> String {
+        let empty = tempfile::tempdir().unwrap();
+        let mut shell = Command::new("sh");
+        let output = shell.args(["-c", lines, "sh"]).args([self.directory.path(), empty.path()]).output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn in_node(&self, host: Option<&str>, time: &str, options: &str, lines: &str) -> String {
+        let work = self.work.path();
+        fs::write(work.join("lines.sh"), lines).unwrap();
+        let script = format!(
+            "run \"sleep 1000\" network=ip\ncluster servers=1\nexec s1 \"sh {options} lines.sh {} {{data}}\"\n",
+            self.directory.path().display()
+        );
+        let mut master = host.map_or_else(|| master_in(work), |host| master_on(host, work));
+        let output = Run::begin(master.args(["--time", time]).env("TMPDIR", work), script).end();
+        assert!(output.status.success(), "{lines}\n{}", golden(&output));
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
+
+impl Drop for Entries {
+    fn drop(&mut self) {
+        for extension in ["file", "link"] {
+            let _ = fs::remove_file(self.directory.path().with_extension(extension));
+        }
+    }
+}
+
+#[needs(cc, tar, ptrace)]
+#[test]
+fn programs_see_the_real_types() {
+    let entries = Entries::new("/tmp");
+    let original = entries.on_host(DESCRIBE);
+    for host in [None, Some("docker")] {
+        assert_eq!(entries.in_node(host, "virtual", "", READERS), entries.on_host(READERS), "{host:?}");
+        assert_eq!(entries.on_host(DESCRIBE), original);
+    }
+}
+
+#[needs(cc, tar, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_removed_tree_stays_on_the_host() {
+    let entries = Entries::new("/tmp");
+    let original = entries.on_host(DESCRIBE);
+    for host in [None, Some("docker")] {
+        for line in REMOVERS {
+            entries.in_node(host, "virtual", "-e", line);
+            assert_eq!(entries.on_host(DESCRIBE), original, "{host:?}: {line}");
+        }
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn directories_in_shared_memory_are_treated_alike() {
+    let entries = Entries::new("/dev/shm");
+    let original = entries.on_host(DESCRIBE);
+    entries.in_node(None, "virtual", "-e", "cp -r $1 $2/copy; echo changed > $2/copy/top; rm -r $1; test ! -e $1");
+    assert_eq!(entries.on_host(DESCRIBE), original);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn writes_and_single_removals_still_reach_the_host() {
+    for host in [None, Some("docker")] {
+        let entries = Entries::new("/tmp");
+        let lines = "realpath $1/top; rm $1/top; echo 1 > $1/own; find $1; rm $1/own; echo new > $1/new";
+        entries.in_node(host, "virtual", "-e", lines);
+        assert_eq!(entries.on_host("ls $1; cat $1/new"), "a\nempty\nlink\nnew\nnew\n");
+    }
+}
+
+#[needs(namespaces, tun)]
+#[test]
+fn in_real_time_a_copied_link_does_not_lead_to_the_original() {
+    let entries = Entries::new("/tmp");
+    let lines = "cp -r $1 $2/link; test ! -e $2/link; cp -r $1/. $2/copy; rm -rf $1; cat $2/copy/top";
+    assert_eq!(entries.in_node(None, "wall", "-e", lines), "one\n");
+    assert!(entries.directory.path().join("top").exists());
+}
