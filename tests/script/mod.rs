@@ -7,3 +7,5 @@ mod fmt;
 mod guesses;
 mod inputs;
 mod piped_scripts;
+mod unreplaced_names;
+mod written_out;

@@ -289,12 +289,17 @@ impl Diagnostics {
 
     /// Replaces all errors after the first `count` by one that explains them.
     pub(super) fn replace_since(&mut self, count: usize, make: impl FnOnce() -> Diagnostic) {
+        self.keep_first(count);
+        self.add(make);
+    }
+
+    /// Removes all errors but the first `count`.
+    pub(super) fn keep_first(&mut self, count: usize) {
         // Errors beyond the limit were counted but not kept.
         let kept = count.min(limits::MISTAKES_SHOWN);
         self.kept.truncate(kept);
         self.unknown_ids.retain(|(index, _)| *index < kept);
         self.count = count;
-        self.add(make);
     }
 
     /// Returns the error after the first `count`, if there is one and it is kept.

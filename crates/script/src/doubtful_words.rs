@@ -1,4 +1,5 @@
-//! Warnings about keys and values that were probably not meant as they are written: `1;`, `"x"`, a no-break space.
+//! Warnings about keys and values that were probably not meant as they are written: `1;`, `"x"`, a no-break space,
+//! a `$name` that nothing replaces.
 //!
 //! Such keys and values are stored unchanged. There is one warning for each reason, with the first place and the number
 //! of further ones.
@@ -8,7 +9,9 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
 use splitbrain_core::gap::{Gap, GapKind};
 
+use crate::directives::leading_name;
 use crate::excerpt::in_backquotes;
+use crate::names::KnownNames;
 use crate::source_line::SourceLine;
 
 /// The warnings about the keys and values of a script.
@@ -26,6 +29,10 @@ enum Doubt {
     OpenQuote,
     /// The word has an invisible character, or a look-alike of a space or a quote.
     Disguised,
+    /// The text has a `$` before a name for servers.
+    NameOfServers,
+    /// The word has a `$name`, but the script has no parameters.
+    Undeclared,
 }
 
 /// The first word with this reason.
@@ -43,6 +50,36 @@ impl DoubtfulWords {
         // In YAML a quote can only be in the text itself: the document's own quotes were removed.
         let is_meant = |doubt: &Doubt| line.is_mapped() && matches!(doubt, Doubt::Quotes | Doubt::OpenQuote);
         let Some((doubt, text)) = doubt(word).filter(|(doubt, _)| !is_meant(doubt)) else { return };
+        self.add(doubt, text, line);
+    }
+
+    /// Checks a text in which a `$` may be meant as it is, such as a quoted one, for a `$` before a name for servers.
+    pub(super) fn look_for_servers(&mut self, text: &str, line: &SourceLine<'_>, known: &KnownNames) {
+        let Some(name) = unreplaced_names(text, known).find(|name| known.servers.contains_key(*name)) else { return };
+        let warning = format!(
+            "`${name}` is not replaced, because `{name}` names servers and has no value; for a value, write `param \
+             {name} = VALUE`"
+        );
+        self.add(Doubt::NameOfServers, warning, line);
+    }
+
+    /// Checks a key or value without quotes for any `$name`.
+    pub(super) fn look_for_parameters(&mut self, word: &str, line: &SourceLine<'_>, known: &KnownNames) {
+        // Names in capitals are left to the shell, as in scripts with parameters.
+        let is_doubtful = |name: &&str| known.servers.contains_key(*name) || name.contains(char::is_lowercase);
+        match unreplaced_names(word, known).find(is_doubtful) {
+            Some(name) if !known.servers.contains_key(name) => {
+                let warning = format!(
+                    "`${name}` is not replaced, because the script has no such parameter; write `param {name} = \
+                     VALUE`, or quote the text to keep it"
+                );
+                self.add(Doubt::Undeclared, warning, line);
+            }
+            Some(_) | None => self.look_for_servers(word, line, known),
+        }
+    }
+
+    fn add(&mut self, doubt: Doubt, text: String, line: &SourceLine<'_>) {
         let first = FirstPlace { line: line.number, text, more: 0 };
         self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
@@ -62,6 +99,14 @@ impl DoubtfulWords {
             Gap::warning(GapKind::Other, format!("{text}{more}")).at(*line)
         })
     }
+}
+
+/// Returns the name of each `$name` and `${name}` in a text, unless its author has escaped it.
+fn unreplaced_names<'t>(text: &'t str, known: &KnownNames) -> impl Iterator<Item = &'t str> {
+    let names = text.split('$').skip(1).map(|rest| leading_name(rest.strip_prefix('{').unwrap_or(rest)));
+    // An expansion refuses other names than those in capitals, so these come from `$$name`.
+    let is_escaped = |name: &str| known.has_parameters && name.contains(char::is_lowercase);
+    names.filter(move |name| !name.is_empty() && !is_escaped(name))
 }
 
 /// Returns the reason why a word was probably not meant as it is written, with the text of the warning.

@@ -38,6 +38,8 @@ pub(super) struct KnownNames {
     pub(super) servers: BTreeMap<String, NamedServers>,
     /// The named services. Their names, and those of their members, are also in `servers`.
     pub(super) services: NamedServices,
+    /// Whether the script has directives, so that each `$name` was replaced, refused or escaped before it is parsed.
+    pub(super) has_parameters: bool,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }

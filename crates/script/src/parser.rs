@@ -37,10 +37,8 @@ use crate::remarks::{LineRemarks, Remarks};
 use crate::source::{FIRST_LINE, LinesBeforeTyping, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
-use crate::words::{SPACES, TypedCommand, command_name, command_separator};
+use crate::words::{SPACES, TypedCommand, Words, command_name, command_separator};
 use crate::{expansion, yaml};
-
-pub(super) use typed_lines::comment_start;
 
 /// The deepest nesting of commands in one line.
 const NESTING_DEPTH: usize = 8;
@@ -281,11 +279,14 @@ impl<A> LineParser<A> {
             return None;
         }
         let before = self.diagnostics.count();
-        let statement = self.read_from(line, command_name(line.text, 0)?, None);
+        let name = command_name(line.text, 0)?;
+        let statement = self.read_from(line, name.clone(), None);
         self.explain_guess(line, before);
         self.explain_second_command(line, before);
         if statement.is_none() {
             self.known.note_attempted_name(line.text);
+            // An error may have ended the line early. Its remaining words have no known syntax.
+            self.comment = self.comment.or_else(|| Words::comment_after(line.text, &name));
         }
         statement
     }

@@ -180,6 +180,13 @@ impl<'l> Words<'l> {
         begins_comment(self.rest()).then_some(self.at)
     }
 
+    /// Returns the byte at which a comment begins after the name `head`, if the syntax of the arguments is unknown.
+    pub(super) fn comment_after(line: &'l str, head: &Word<'_>) -> Option<usize> {
+        let mut words = Self::after(line, head, SeparateParenthesis::Word);
+        while words.next(WordForm::Text).is_some() {}
+        words.comment()
+    }
+
     /// Returns the next word in parentheses, and skips the separator after it.
     fn next_listed(&mut self, form: WordForm) -> Option<Word<'l>> {
         loop {

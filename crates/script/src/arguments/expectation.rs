@@ -360,6 +360,7 @@ impl<'r> ArgumentReader<'r> {
     fn datum_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<(Word<'r>, String)> {
         let word =
             self.argument_behind(before, if self.reads_quotes { Syntax::Datum } else { Syntax::Word }, missing)?;
+        self.look_for_names(&word);
         let text = self.quoted_datum(&word).unwrap_or_else(|| word.text.to_owned());
         Some((word, text))
     }
@@ -384,6 +385,10 @@ impl<'r> ArgumentReader<'r> {
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
         let word = self.argument_behind(&relation, if is_quoted { Syntax::Text } else { Syntax::Word }, "TEXT")?;
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
+        // In a regular expression, `$` is an anchor, and `\$` is meant as it is.
+        if !is_quoted && (relation.text != "matches" || word.text.starts_with('$')) {
+            self.look_for_names(&word);
+        }
         let condition = |text: &str| match relation.text {
             "==" | "!=" => Ok(WantedOutput::Equal(text.to_owned())),
             "contains" => Ok(WantedOutput::Containing(text.to_owned())),

@@ -38,6 +38,7 @@ fn in_quotes(name: &str) -> String {
 
 impl ArgumentReader<'_> {
     fn datum(&mut self, word: &Word<'_>) -> ReadValue<Value> {
+        self.look_for_names(word);
         if self.console.is_none() {
             let text = self.quoted_datum(word).unwrap_or_else(|| {
                 self.diagnostics.warnings.look_at(word.text, &self.line);
@@ -46,6 +47,16 @@ impl ArgumentReader<'_> {
             return Some((Value::text(&text), text));
         }
         word.value.clone().map(|value| (value.clone(), value.repr().to_string()))
+    }
+
+    /// Warns of a `$name` in a key, a value or an expected output, which would be taken as it is written.
+    pub(super) fn look_for_names(&mut self, word: &Word<'_>) {
+        let warnings = &mut self.diagnostics.warnings;
+        if word.text.contains(['"', '\'']) {
+            warnings.look_for_servers(word.text, &self.line, self.known);
+        } else {
+            warnings.look_for_parameters(word.text, &self.line, self.known);
+        }
     }
 
     /// Returns the key or value that a word stands for, if that is not the word itself.
@@ -57,6 +68,11 @@ impl ArgumentReader<'_> {
     }
 
     pub(super) fn text(&mut self, name: &str, word: &Word<'_>) -> ReadValue<String> {
+        self.diagnostics.warnings.look_for_servers(word.text, &self.line, self.known);
+        self.quoted_text(name, word)
+    }
+
+    fn quoted_text(&mut self, name: &str, word: &Word<'_>) -> ReadValue<String> {
         if let Some(Value::Text(text)) = &word.value {
             return Some((text.to_string(), text.to_string()));
         }
@@ -77,6 +93,7 @@ impl ArgumentReader<'_> {
             Some(Ok(object)) if object["type"].is_string() => {
                 // The words after the object are parsed like those after any other argument.
                 self.words.at = start + length;
+                self.diagnostics.warnings.look_for_servers(&rest[..length], &self.line, self.known);
                 return Some((object, rest[..length].to_owned()));
             }
             Some(Err(error)) => format!("{}", error).replace(" at line 1", ""),
@@ -92,7 +109,8 @@ impl ArgumentReader<'_> {
     }
 
     pub(super) fn command_line(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
-        let (text, _) = self.text(name, word)?;
+        // A `$name` in a command line is left to the shell that the line may start.
+        let (text, _) = self.quoted_text(name, word)?;
         match shlex::split(&text) {
             None => self.refuse(word, "contains an unclosed quote or escape", "cannot be split into words"),
             Some(words) if words.is_empty() => {

@@ -1,4 +1,7 @@
 //! The values of parameters and counters, which replace `$name` and `${name}`.
+//!
+//! Only the parser knows where a comment begins, and that may depend on the values. So a line is substituted as a
+//! whole, and a reference counts as a use, or as an error, only once the parser has said that it is in no comment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -8,6 +11,7 @@ use splitbrain_core::base::limits;
 use crate::diagnostic::Diagnostic;
 use crate::directives::leading_name;
 use crate::excerpt::in_backquotes;
+use crate::names::KnownNames;
 use crate::nearest::nearest;
 use crate::reference::SourceSpan;
 use crate::source_line::{Replacements, part_of};
@@ -25,14 +29,30 @@ pub(super) struct Bindings {
     pub inserted_bytes: usize,
 }
 
+/// A `$name`, `${name}` or `{name}` in a line.
+pub(super) struct Reference {
+    pub place: SourceSpan,
+    written: String,
+    name: String,
+    outcome: Outcome,
+}
+
+/// What has become of a reference.
+#[derive(Clone, Copy)]
+enum Outcome {
+    Replaced,
+    Undeclared,
+    WithoutDollar,
+    Unclosed,
+    TooLong,
+}
+
 impl Bindings {
-    /// Returns the replacements for a text at this place. Inserted values are not searched again.
-    pub fn replacements(&mut self, text: &str, place: SourceSpan) -> Result<Replacements, Box<Diagnostic>> {
-        let (mut found, mut end) = (Replacements::new(), 0);
-        let error = |range: Range<usize>, what: &str, help: String| {
-            let message = format!("{} {what}", in_backquotes(&text[range.clone()]));
-            Box::new(Diagnostic::new(message, part_of(place, text, range)).help(help))
-        };
+    /// Returns the replacements for a text at this place, and adds its references to `references`. Inserted values are
+    /// not searched again.
+    pub fn replacements(&mut self, text: &str, place: SourceSpan, references: &mut Vec<Reference>) -> Replacements {
+        let mut found = Replacements::new();
+        let mut end = 0;
         for (at, _) in text.match_indices(['$', '{']) {
             if at < end {
                 continue;
@@ -42,37 +62,58 @@ impl Bindings {
             end = at + mark.len() + name.len();
             let is_closed = mark.ends_with('{') && text[end..].starts_with('}');
             end += usize::from(is_closed);
-            match (mark, self.values.get(name)) {
-                _ if name.is_empty() => {}
-                ("$$" | "$${", _) => found.push((at..at + 2, "$".to_owned())),
-                ("{", Some(_)) if is_closed => {
-                    let help = format!("write `${{{name}}}`; if you mean the braces, give `{name}` another name");
-                    return Err(error(at..end, "is not replaced by a value", help));
+            let outcome = match (mark, self.values.get(name)) {
+                _ if name.is_empty() => continue,
+                ("$$" | "$${", _) => {
+                    found.push((at..at + 2, "$".to_owned()));
+                    continue;
                 }
-                ("{", _) => {}
-                ("${", Some(_)) if !is_closed => {
-                    return Err(error(at..end, "must be followed by `}`", "scripts have no expressions".to_owned()));
-                }
+                ("{", Some(_)) if is_closed => Outcome::WithoutDollar,
+                ("{", _) => continue,
+                ("${", Some(_)) if !is_closed => Outcome::Unclosed,
+                (_, Some(value)) if self.inserted_bytes + value.len() > limits::SCRIPT_LINE_BYTES => Outcome::TooLong,
                 (_, Some(value)) => {
                     self.inserted_bytes += value.len();
-                    if self.inserted_bytes > limits::SCRIPT_LINE_BYTES {
-                        let help = format!("the limit is {} bytes", limits::SCRIPT_LINE_BYTES);
-                        return Err(error(at..end, "makes the line too long", help));
-                    }
                     found.push((at..end, value.clone()));
-                    self.used.insert(name.to_owned());
+                    Outcome::Replaced
                 }
-                (_, None) if self.is_environment_variable(name) => {
-                    self.kept.entry(name.to_owned()).or_insert(part_of(place, text, at..end));
-                }
-                (_, None) => {
-                    let near = nearest(name, self.values.keys().map(String::as_str)).map(|it| format!("${{{it}}}"));
-                    let error = unknown_name(&text[at..end], name, part_of(place, text, at..end));
-                    return Err(Box::new(error.did_you_mean(near.as_deref())));
-                }
-            }
+                (_, None) => Outcome::Undeclared,
+            };
+            references.push(Reference::new(text, at..end, place, name, outcome));
         }
-        Ok(found)
+        found
+    }
+
+    /// Notes a reference that is in no comment.
+    ///
+    /// # Errors
+    /// If the reference is not valid.
+    pub fn note(&mut self, reference: Reference, known: &KnownNames) -> Result<(), Box<Diagnostic>> {
+        let Reference { place, written, name, outcome } = reference;
+        let error = |what: &str| Diagnostic::new(format!("{} {what}", in_backquotes(&written)), place);
+        let error = match outcome {
+            Outcome::Replaced => {
+                self.used.insert(name);
+                return Ok(());
+            }
+            Outcome::Undeclared if self.is_environment_variable(&name) => {
+                self.kept.entry(name).or_insert(place);
+                return Ok(());
+            }
+            Outcome::Undeclared if known.servers.contains_key(&name) => unknown_name(&written, &name, place)
+                .help(format!("`{name}` names servers: write it without `$`, or declare a value with `param`")),
+            Outcome::Undeclared => {
+                let near = nearest(&name, self.values.keys().map(String::as_str)).map(|it| format!("${{{it}}}"));
+                unknown_name(&written, &name, place).did_you_mean(near.as_deref())
+            }
+            Outcome::WithoutDollar => error("is not replaced by a value")
+                .help(format!("write `${{{name}}}`; if you mean the braces, give `{name}` another name")),
+            Outcome::Unclosed => error("must be followed by `}`").help("scripts have no expressions"),
+            Outcome::TooLong => {
+                error("makes the line too long").help(format!("the limit is {} bytes", limits::SCRIPT_LINE_BYTES))
+            }
+        };
+        Err(Box::new(error))
     }
 
     /// Returns the error for a name that was taken for an environment variable, but is declared elsewhere.
@@ -86,6 +127,13 @@ impl Bindings {
         // `$I` is probably a typo for the counter `i`.
         let is_typo = nearest(name, self.values.keys().map(String::as_str)).is_some();
         !name.contains(char::is_lowercase) && !is_typo
+    }
+}
+
+impl Reference {
+    fn new(text: &str, range: Range<usize>, place: SourceSpan, name: &str, outcome: Outcome) -> Self {
+        let written = text[range.clone()].to_owned();
+        Self { place: part_of(place, text, range), written, name: name.to_owned(), outcome }
     }
 }
 

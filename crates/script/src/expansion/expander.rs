@@ -15,15 +15,15 @@ use crate::command::Phase;
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
 use crate::directives::{MAX_COMBINATIONS, MAX_EXPANDED_LINES, MAX_EXPANSION_DEPTH, REPEAT, meant_directive};
 use crate::excerpt::in_backquotes;
-use crate::expansion::bindings::Bindings;
+use crate::expansion::bindings::{Bindings, Reference};
 use crate::expansion::origins::{ExpansionFrame, Origins};
 use crate::expansion::template::{ItemKind, Template, TemplateItem};
 use crate::nearest::nearest;
-use crate::parser::{LineParser, comment_start, without_mark};
+use crate::parser::{LineParser, without_mark};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source::{FIRST_LINE, Source};
-use crate::source_line::{LineOrigin, SourceLine, replaced};
+use crate::source_line::{LineOrigin, MappedLine, SourceLine, replaced};
 use crate::table::{Statement, Table};
 
 /// The longest file with directives, or included file. Its lines are all kept in memory, as those of YAML are.
@@ -119,6 +119,7 @@ impl<A> Expander<A> {
             lines: 0,
             bytes: 0,
         };
+        expander.parser.known.has_parameters = true;
         let result = expander.expand_file(&frame, errors).and_then(|()| expander.check_parameters(&frame));
         for error in result.err().unwrap_or_default() {
             expander.parser.diagnostics.add(|| error);
@@ -178,19 +179,22 @@ impl<A> Expander<A> {
     }
 
     fn command(&mut self, frame: &ExpansionFrame, index: usize) -> Expanded {
-        let (item, is_yaml) = (&frame.file.lines[index], frame.file.is_yaml());
+        let item = &frame.file.lines[index];
         let mut line = item.line.clone();
         line.change_places(|place| self.origins.add(frame, place));
-        let line = line.with_replacements(|text, place| {
-            let comment = if is_yaml { None } else { comment_start(text) };
-            let place = comment.map_or(place, |end| SourceSpan { end, ..place });
-            self.bindings.replacements(&text[..comment.unwrap_or(text.len())], place).map_err(|error| vec![*error])
-        })?;
-        let origin = if is_yaml { LineOrigin::Mapped(&line) } else { LineOrigin::Expanded(&line) };
-        let Some(statement) = self.parse(SourceLine::new(line.place(0..0).line, &line.text, origin), frame, index)
-        else {
-            return Ok(());
-        };
+        let mut references = Vec::new();
+        let line = line.with_replacements(|text, place| self.bindings.replacements(text, place, &mut references));
+        let earlier_errors = self.parser.diagnostics.count();
+        let statement = self.parse(&line, frame, index);
+        // YAML has removed its own comments.
+        let comment = self.parser.comment.filter(|_| !frame.file.is_yaml()).map(|at| line.place(at..at).start);
+        references.retain(|reference| comment.is_none_or(|start| reference.place.start < start));
+        if let Err(errors) = self.note_references(references) {
+            // What the parser has found in this line follows from the missing value.
+            self.parser.diagnostics.keep_first(earlier_errors);
+            return Err(errors);
+        }
+        let Some(statement) = statement else { return Ok(()) };
         let name = statement.command.name;
         if matches!(statement.command.phase, Phase::Block | Phase::BlockEnd) && item.name() != name {
             return refuse(
@@ -205,7 +209,6 @@ impl<A> Expander<A> {
         }
         if frame.include.is_none() && !self.commands.contains_key(&index) {
             let text = &item.line.text;
-            let comment = if is_yaml { None } else { self.parser.comment.map(|at| line.place(at..at).start) };
             self.remarks.extend(comment.map(|at| (item.place().line, Some(without_mark(&text[at..]).into()))));
             self.commands.insert(index, (self.statements.len(), comment.unwrap_or(text.len())));
         }
@@ -214,7 +217,9 @@ impl<A> Expander<A> {
     }
 
     /// Parses an expanded line. If its item had errors in an earlier round, it only defines its names.
-    fn parse(&mut self, line: SourceLine<'_>, frame: &ExpansionFrame, index: usize) -> Option<Statement<A>> {
+    fn parse(&mut self, line: &MappedLine, frame: &ExpansionFrame, index: usize) -> Option<Statement<A>> {
+        let origin = if frame.file.is_yaml() { LineOrigin::Mapped(line) } else { LineOrigin::Expanded(line) };
+        let line = SourceLine::new(line.place(0..0).line, &line.text, origin);
         let (item, before) = ((frame.file.source.name.clone(), index), self.parser.diagnostics.count());
         let earlier = self.reported.contains(&item).then(|| std::mem::take(&mut self.parser.diagnostics));
         self.parser.comment = None;
@@ -229,7 +234,17 @@ impl<A> Expander<A> {
 
     /// Returns the argument of a directive with the values of its names.
     fn substitute(&mut self, text: &str, place: SourceSpan) -> Expanded<String> {
-        Ok(replaced(text, &self.bindings.replacements(text, place).map_err(|error| vec![*error])?))
+        let mut references = Vec::new();
+        let replacements = self.bindings.replacements(text, place, &mut references);
+        self.note_references(references)?;
+        Ok(replaced(text, &replacements))
+    }
+
+    fn note_references(&mut self, references: Vec<Reference>) -> Expanded {
+        for reference in references {
+            self.bindings.note(reference, &self.parser.known).map_err(|error| vec![*error])?;
+        }
+        Ok(())
     }
 
     fn declare(&mut self, frame: &ExpansionFrame, name: &str, values: &[String], place: SourceSpan) -> Expanded {

@@ -112,7 +112,7 @@ impl<A> LineParser<A> {
 
 /// Returns where a comment begins in a typed text: at a word `#` or `//` that no quotes enclose. Unlike elsewhere,
 /// `#tag` is no comment, because programs take such words.
-pub(crate) fn comment_start(text: &str) -> Option<usize> {
+fn comment_start(text: &str) -> Option<usize> {
     let mut at = 0;
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];

@@ -41,15 +41,12 @@ impl MappedLine {
 
     /// Returns the line with the replacements that `find` returns for each part. A key or value of a script in YAML
     /// remains one argument, whatever is inserted.
-    pub(crate) fn with_replacements<E>(
-        &self,
-        mut find: impl FnMut(&str, SourceSpan) -> Result<Replacements, E>,
-    ) -> Result<Self, E> {
+    pub(crate) fn with_replacements(&self, mut find: impl FnMut(&str, SourceSpan) -> Replacements) -> Self {
         let (mut line, mut at) = (Self::default(), 0);
         for (range, place) in &self.parts {
             let datum = self.datum_in(range);
             let text = datum.unwrap_or(&self.text[range.clone()]);
-            let replacements = find(text, *place)?;
+            let replacements = find(text, *place);
             if datum.is_some() {
                 line.push_key_or_value(&replaced(text, &replacements), *place);
             } else {
@@ -60,7 +57,7 @@ impl MappedLine {
             }
             at = range.end;
         }
-        Ok(line)
+        line
     }
 
     /// Appends a key or value, which may be any string.
