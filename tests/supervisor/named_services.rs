@@ -58,6 +58,70 @@ fn reports_show_both_names() {
     );
 }
 
+/// Data of a user that looks like the names of nodes.
+const DATA: &str = "BEGIN s1 c1 server 2 s3 END";
+
+/// Asserts that an output quotes [`DATA`], never in another form, and contains `named`, which has a service name.
+fn assert_unedited(output: &str, named: &str) {
+    assert!(output.contains(DATA) && output.contains(named), "no `{named}` or no data in {output}");
+    // Diagrams cut long texts short.
+    for rest in output.split("BEGIN").skip(1) {
+        let shown = rest.split(['…', '\n']).next().unwrap_or_default().trim_end();
+        let quoted = format!("BEGIN{shown}");
+        assert!(quoted.starts_with(DATA) || DATA.starts_with(&quoted), "`{quoted}` in {output}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn messages_name_nodes_and_never_edit_data() {
+    for (lines, named) in [
+        ("exec s3 \"sh -c 'echo DATA; false'\"", "on db2 exited with code 1"),
+        ("! exec s3 \"sh -c 'echo DATA; false'\"", "at db2 ended with the exit code 1"),
+        ("! exec s2,s3 \"echo DATA\"", "db2: BEGIN"),
+        ("expect exec s2,s3 \"echo DATA\" == x \"DATA\"", "END\" on db1"),
+        ("expect exec s3 \"sh -c 'echo \\\"\\\\\\\" DATA\\\" >&2'\" == x", "standard error: "),
+        ("expect not alive s3 \"DATA\"", "found that db2 is alive"),
+        ("snapshot state of=s3 exec=\"echo DATA\"", "db2: output of 1 line"),
+        ("disk s3 fail syncs in \"DATA\"\nexec s3 \"sh -c 'echo > \\\"{data}/DATA\\\"'\"\ncrash s3", "~ db2 lost"),
+        ("when s2 dies: disk s1 fail syncs in \"DATA\"\nkill s2", "~ db1 dies: disk api1 fail syncs in"),
+        (
+            "run \"sh -c 'echo DATA >&2; exit 1'\" network=ip\ncluster service=gone servers=1",
+            "gone1 exited unexpectedly",
+        ),
+        (
+            "run \"sh -c 'echo DATA >&2; sleep 999'\" network=ip port=80\ncluster service=slow servers=1 within 1s",
+            "slow1 is not ready",
+        ),
+        (
+            "run \"cat\" network=ip console=terminal\ncluster service=cat servers=1\ncat1: DATA\n\
+             expect output cat1 contains x",
+            "new output on cat1",
+        ),
+        (
+            "run \"sleep 999\" network=ip read=\"sh -c 'echo DATA' {key}\" write=\"true {key} {value}\"\n\
+             cluster service=kv servers=1\nworkload durable time=1s servers=kv",
+            "kv1 returned",
+        ),
+    ] {
+        assert_unedited(&output(&["-v"], &lines.replace("DATA", DATA)), named);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn reports_never_edit_data() {
+    let check = format!("expect exec s2,s3 \"echo {DATA}\" == x \"{DATA}\"");
+    for (arguments, before) in [
+        (&["show"][..], "cut s2 s3\n"),
+        (&["explore", "--seeds", "1..1", "--script"], ""),
+        (&["crashes"], "exec s2 \"mkdir {data}/d\"\ncrash s2\nrestart s2\n"),
+    ] {
+        assert_unedited(&output(arguments, &format!("{before}{check}")), "on db1");
+    }
+}
+
 #[needs(ptrace)]
 #[test]
 fn crash_points_are_chosen_and_reported_by_name() {

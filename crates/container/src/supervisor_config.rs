@@ -6,7 +6,7 @@ use std::os::fd::RawFd;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
-use splitbrain_core::base::{NodeDate, NodeName, Time};
+use splitbrain_core::base::{NamedServices, NodeDate, NodeName, Time};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::loops::KnownLoop;
@@ -63,6 +63,8 @@ pub struct SupervisorConfig {
 pub struct NetworkConfig {
     /// The node's hostname, unless it shares one with the others.
     pub hostname: String,
+    /// The services, for the names of nodes in messages.
+    pub services: NamedServices,
     /// The node's IP address. The nodes of `network=localhost` all have [`SHARED_ADDRESS`].
     pub address: Ipv4Addr,
     /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.

@@ -14,6 +14,8 @@ use crate::script::{CrashRewrite, CrashScript};
 pub(super) struct SeedPlan {
     pub seed: u64,
     pub rewrite: CrashRewrite,
+    /// The name of the crashed server in messages.
+    pub server_name: String,
     /// How many crashes of the server precede the tested one.
     pub earlier_crashes: usize,
     /// The numbers of all points. The last is that of the `crash` line.
@@ -75,8 +77,10 @@ impl SeedPlan {
             call: if number <= crash.calls { run.call(server, number).cloned() } else { None },
         };
         let points = numbers.clone().filter(|number| calls.contains(number)).map(point).collect();
+        let server_name = script.plan.services().name_of(rewrite.server);
         Ok(Self {
             seed,
+            server_name,
             rewrite,
             earlier_crashes,
             numbers,
@@ -95,7 +99,8 @@ fn choose_server(
     node: Option<NodeName>,
 ) -> Result<NodeName, SearchError> {
     let crashed: BTreeSet<_> = run.crashes.iter().filter(|one| one.index.is_some()).map(|one| one.server).collect();
-    let names = crashed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let services = script.plan.services();
+    let names = crashed.iter().map(|server| services.name_of(*server)).collect::<Vec<_>>().join(", ");
     let name = &script.name;
     let text = match (node, crashed.first()) {
         (_, None) if run.failure.is_some() => return Err(broken(script, seed, run, script.crashes[0])),
@@ -105,12 +110,13 @@ fn choose_server(
         }
         (Some(node), _) if crashed.contains(&node) => return Ok(node),
         (None, Some(only)) if crashed.len() == 1 => return Ok(*only),
-        (Some(node), _) => {
-            format!("no plain `crash` line of {name} crashes {node}; with seed {seed}, it crashes {names}")
-        }
-        (None, Some(first)) => format!("{name} crashes several servers ({names}); choose one, as in `--node {first}`"),
+        (Some(node), _) => services.render(format_args!(
+            "no plain `crash` line of {name} crashes {node}; with seed {seed}, it crashes {names}"
+        )),
+        (None, Some(first)) => services
+            .render(format_args!("{name} crashes several servers ({names}); choose one, as in `--node {first}`")),
     };
-    Err(SearchError::Invalid(script.plan.services().in_message(&text)))
+    Err(SearchError::Invalid(text))
 }
 
 /// Returns the error for a script that fails without the crash of the line with this index.

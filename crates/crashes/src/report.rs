@@ -202,9 +202,8 @@ fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
         gaps.push(Gap::warning(GapKind::Other, message));
     }
     if evidence.points_with_checked_data == 0
-        && let Some(SeedPlan { rewrite, .. }) = plans.first()
+        && let Some(SeedPlan { server_name: server, .. }) = plans.first()
     {
-        let server = rewrite.server;
         let message = format!(
             "no check has examined {server} after its restart, so lost data would go unnoticed; after the restart, \
              read the data with `expect exec` or `exec`, on {server} or through a request to it"

@@ -90,12 +90,9 @@ impl LinkFaultReader {
         faults.retain(|fault| fault.kind != "deliver");
         let mut of_nodes = NodeFaults::default();
         for step in &diagram.steps {
-            of_nodes.read(step);
+            diagram.services.describe(|| of_nodes.read(step));
         }
         faults.extend(of_nodes.faults);
-        for fault in &mut faults {
-            fault.text = diagram.services.rename(&fault.text);
-        }
         faults.sort_by_key(|fault| fault.begun);
         faults
     }

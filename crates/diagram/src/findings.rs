@@ -53,11 +53,15 @@ impl DrawnFinding {
     /// Returns what is wrong, in one sentence.
     #[must_use]
     pub fn headline(&self, diagram: &Diagram) -> String {
+        visible(&diagram.services.describe(|| self.in_one_sentence(diagram)))
+    }
+
+    fn in_one_sentence(&self, diagram: &Diagram) -> String {
         let problem = &self.problems[self.main_problem()];
         let mut lines = problem.text.lines().map(str::trim);
         let first = lines.next().unwrap_or_default();
         let operation = self.operation(diagram).map(|index| &diagram.operations[index]);
-        let headline = match (&problem.exhibit, operation) {
+        match (&problem.exhibit, operation) {
             (Some(Exhibit::Register { possible, .. }), Some(operation)) if !possible.is_empty() => {
                 format!("not linearizable: {}, but the key held {}", operation.in_words(), possible.join(" or "))
             }
@@ -88,9 +92,7 @@ impl DrawnFinding {
             // A line that ends with a colon only announces the next one.
             _ if first.ends_with(':') => format!("{first} {}", lines.next().unwrap_or_default()),
             _ => first.to_owned(),
-        };
-        // The text of a problem has the names from services already, unlike its exhibit.
-        visible(&if problem.exhibit.is_some() { diagram.services.rename(&headline) } else { headline })
+        }
     }
 
     /// Returns a clause about the servers that died since an element was added, of those that accepted it or lack it.

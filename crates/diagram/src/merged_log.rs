@@ -121,18 +121,19 @@ fn without_fault_commands(mut lines: Vec<LogLine>, diagram: &Diagram) -> Vec<Log
         if diagram.notes[*note].kind != NoteKind::Command {
             continue;
         }
-        let renamed = diagram.services.rename(command);
-        let words: Vec<_> = renamed.split(' ').collect();
+        let words: Vec<_> = command.split(' ').collect();
+        let names = |node: NodeName| [node.to_string(), diagram.services.name_of(node)];
         let is_fault = |line: &&mut LogLine| matches!(line.source, LogSource::LinkFault(_) | LogSource::NodeFault(_));
         let is_effect = |line: &&mut LogLine| match (line.node, line.text.strip_prefix(FAULT_BEGINS)) {
-            (Some(node), _) => NODE_COMMANDS.contains(&words[0]) && words.contains(&&*diagram.services.name_of(node)),
-            (None, Some(fault)) => fault == renamed,
+            (Some(node), _) => {
+                NODE_COMMANDS.contains(&words[0]) && names(node).iter().any(|name| words.contains(&name.as_str()))
+            }
+            (None, Some(fault)) => fault == command,
             (None, None) => HEALING_COMMANDS.contains(&words[0]),
         };
         let mut faults = later.iter_mut().take_while(|line| line.moment.at == moment.at && is_fault(line));
         let Some(fault) = faults.find(is_effect) else { continue };
-        let said =
-            format!("{} {}", fault.node.map(|node| diagram.services.name_of(node)).unwrap_or_default(), fault.text);
+        let said = format!("{} {}", fault.node.map(|node| names(node).join(" ")).unwrap_or_default(), fault.text);
         if !words[1..].iter().all(|word| said.split(' ').any(|other| other == *word)) {
             fault.text = format!("{} (`{command}`)", fault.text);
         }

@@ -286,11 +286,6 @@ impl Reader {
     fn note(&mut self, moment: TimePoint, kind: NoteKind, line: &Line<'_>) {
         let text = line.display.as_ref().or(line.text.as_ref()).cloned().unwrap_or_default();
         let text = line.name.as_ref().map_or(text.clone(), |name| format!("{name}: {text}"));
-        let text = if matches!(kind, NoteKind::Partition | NoteKind::Warning) {
-            self.diagram.services.in_message(&text)
-        } else {
-            text
-        };
         self.diagram.notes.push(Note { moment, kind, text });
     }
 }

@@ -46,6 +46,7 @@ impl PrivateFolders<'_> {
         if let Some(network) = &mut config.network {
             let NetworkConfig {
                 hostname: _,
+                services: _,
                 address: _,
                 hosts,
                 output_directory,

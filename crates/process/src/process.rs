@@ -591,6 +591,7 @@ impl Processes {
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
             hostname: self.hosts.services.name_of(name),
+            services: self.hosts.services.clone(),
             address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),

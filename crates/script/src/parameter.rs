@@ -78,6 +78,22 @@ pub enum Syntax {
 }
 
 impl Syntax {
+    /// Returns whether an argument can name nodes, and has no keys, values or other data of the user.
+    pub(super) fn names_nodes(self, argument: &str) -> bool {
+        match self {
+            Self::Node
+            | Self::LinkEnd
+            | Self::Nodes
+            | Self::Links
+            | Self::Messages
+            | Self::Groups
+            | Self::Condition => true,
+            // These may be, or contain, a JSON request or a quoted text.
+            Self::List | Self::Phrase | Self::Choice => !argument.contains('"'),
+            Self::Word | Self::Datum | Self::Claim | Self::Name | Self::Text | Self::Command => false,
+        }
+    }
+
     /// Returns whether the argument is one word in which quotes are not special.
     #[must_use]
     pub fn is_one_word(self) -> bool {

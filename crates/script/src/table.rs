@@ -8,6 +8,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use splitbrain_core::base::NamedServices;
 use splitbrain_core::base::input_text::typed;
 
 use crate::arguments::{ArgumentReader, Arguments, Name, parameter};
@@ -282,6 +283,28 @@ impl<A> Statement<A> {
         line
     }
 
+    /// Returns the canonical text, in which the arguments that are nodes have their service names.
+    #[must_use]
+    pub fn canonical_in(&self, services: &NamedServices) -> String
+    where
+        A: Clone,
+    {
+        if services.all().is_empty() {
+            return self.canonical();
+        }
+        let mut named = self.clone();
+        let mut next = Some(&mut named);
+        while let Some(statement) = next {
+            for (parameter, argument) in statement.command.parameters.iter().zip(&mut statement.arguments) {
+                if let Some(nodes) = argument.as_mut().filter(|nodes| parameter.syntax.names_nodes(nodes)) {
+                    *nodes = with_service_names(nodes, services);
+                }
+            }
+            next = statement.nested.as_deref_mut();
+        }
+        named.canonical()
+    }
+
     /// Returns the nodes and the text of a command in the short form `NODES: TEXT`.
     pub(super) fn typed_line(&self) -> Option<[&str; 2]> {
         let [Some(nodes), Some(text)] = &*self.arguments else { return None };
@@ -328,6 +351,18 @@ impl<A: fmt::Debug> fmt::Debug for Statement<A> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} ({:?} on line {})", self.canonical(), self.action, self.place.line)
     }
+}
+
+/// Returns an argument that consists of names and keywords, with the service name for each member.
+fn with_service_names(argument: &str, services: &NamedServices) -> String {
+    const SEPARATORS: [char; 2] = [' ', ','];
+    let mut named = String::new();
+    for piece in argument.split_inclusive(SEPARATORS) {
+        let word = piece.trim_end_matches(SEPARATORS);
+        named += &services.member(word).map_or_else(|| word.to_owned(), |member| services.name_of(member));
+        named += &piece[word.len()..];
+    }
+    named
 }
 
 /// Writes a text in double quotes, as scripts do.

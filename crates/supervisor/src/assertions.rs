@@ -19,7 +19,8 @@ const MAX_RESULTS: usize = 10_000;
 
 /// The open files of assertions, and what the master knows of them.
 pub struct AssertionFiles {
-    node: NodeName,
+    /// The name of the node in messages.
+    pub node_name: String,
     /// In the order in which they were opened.
     files: Vec<(Rc<Substitute>, LineCursor)>,
     reported: BTreeSet<(String, AssertionResult)>,
@@ -36,7 +37,7 @@ pub struct AssertionFiles {
 impl AssertionFiles {
     pub fn new(node: NodeName) -> Self {
         Self {
-            node,
+            node_name: node.to_string(),
             files: Vec::new(),
             reported: BTreeSet::new(),
             reported_gaps: BTreeSet::new(),
@@ -127,7 +128,7 @@ impl AssertionFiles {
 
     fn report_gap(&mut self, impact: Impact, what: &str) {
         if self.reported_gaps.insert(impact) {
-            let gap = Gap::new(GapKind::UnreadableAssertion, impact, format!("{} {what}", self.node));
+            let gap = Gap::new(GapKind::UnreadableAssertion, impact, format!("{} {what}", self.node_name));
             self.unreported.push(Observation::Gap(gap));
         }
     }

@@ -194,6 +194,8 @@ fn run_unless_refused(supervisor: &mut Supervisor, now_us: u64) -> io::Result<Op
 fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Result<Supervisor> {
     let SupervisorConfig { name, now, date, incarnation, step_limit_ms, .. } = *config;
     let (mut supervisor, [input, output]) = Supervisor::new(name, incarnation, rng_seed, step_limit_ms)?;
+    let shown_name = config.network.as_ref().map_or_else(|| name.to_string(), |it| it.services.name_of(name));
+    supervisor.assertions.node_name.clone_from(&shown_name);
     supervisor.options = config.options.clone();
     (supervisor.spin.known_loops, supervisor.spin.step) = (config.loops.clone(), 1);
     supervisor.buffering.is_enabled = config.may_patch;
@@ -206,7 +208,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     if let Some(disk) = &config.disk {
         let data =
             supervisor.data_directory.clone().ok_or_else(|| io::Error::other("the node has no data directory"))?;
-        supervisor.disk = Some(Disk::open(name, disk, data, rng_seed.named("disk"))?);
+        supervisor.disk = Some(Disk::open(shown_name, disk, data, rng_seed.named("disk"))?);
     }
     if let Some(files) = &config.stacks {
         let stacks = supervisor.stacks.insert(NodeStacks::listen(files.clone())?);

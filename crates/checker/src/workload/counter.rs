@@ -92,7 +92,7 @@ impl Workload for Counter {
                 report.wrong_answer(
                     operation,
                     format!("the final read from {} returned {value}; the sum should be {expected}", operation.asked()),
-                    format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
+                    format!("{} has {value} in the end; the sum is {expected}", operation.asked().id()),
                 );
             }
         }

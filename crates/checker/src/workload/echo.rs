@@ -37,7 +37,7 @@ impl Workload for Echo {
                 report.wrong_answer(
                     operation,
                     format!("{} received {sent} but echoed {echo}", operation.asked()),
-                    format!("{} was sent {sent}, and echoed {echo}", operation.asked()),
+                    format!("{} was sent {sent}, and echoed {echo}", operation.asked().id()),
                 );
             }
         }

@@ -137,7 +137,7 @@ impl Workload for Elements {
         let mut report = WorkloadReport::default();
         for (read, server, element) in self.strangers.iter().filter(|(.., element)| !self.others.contains(element)) {
             let problem = Problem::of([*read], format!("{server} returned element {element}, which no client added"));
-            report.problems.push(problem.identified_as(format!("{server} has {element}, which nobody added")));
+            report.problems.push(problem.identified_as(format!("{} has {element}, which nobody added", server.id())));
         }
         note_silent_servers(operations, &mut report);
         self.conclude(operations, &mut report);
@@ -233,7 +233,7 @@ impl Elements {
             let (count, all, listed) = (missing.len(), known.len(), shortened(missing));
             let text = format!("the final read from {server} is missing {count} of {all} elements: {listed}");
             let wrong = self.lacking_reads.get(server).copied();
-            let frozen = format!("{server} lacks {} of {} in the end", missing.len(), known.len());
+            let frozen = format!("{} lacks {} of {} in the end", server.id(), missing.len(), known.len());
             report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text).identified_as(frozen) });
         }
         let is_lost = |element: &Element| !element.missing_at.is_empty();

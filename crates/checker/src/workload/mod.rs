@@ -367,7 +367,8 @@ pub fn what_never_succeeded(operations: &[Call]) -> NeverSucceeded {
                 let (number, name) = (code.0, code.name());
                 Problem::from(format!("no {what} succeeded; {server} rejected {request} with error {number} ({name})"))
                     .identified_as(format!(
-                        "no {what} succeeded; {server} answered {request} with error {number} ({name})"
+                        "no {what} succeeded; {} answered {request} with error {number} ({name})",
+                        server.id()
                     ))
             }
             None => Problem::from(format!("no {what} got a response")).identified_as(format!("no {what} was answered")),

@@ -48,7 +48,8 @@ impl Workload for UniqueIds {
                 let (one, other) = (first.asked(), operation.asked());
                 let time = operation.begun.at;
                 let text = format!("duplicate ID {id}: {one} generated it, and so did {other} for a request at {time}");
-                let frozen = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
+                let frozen =
+                    format!("the id {id} was given out by {} and, asked at {time}, by {}", one.id(), other.id());
                 report.problems.push(Problem::of([operation.event], text).against([first.event]).identified_as(frozen));
             } else {
                 first.insert(id, operation);

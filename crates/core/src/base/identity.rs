@@ -1,6 +1,7 @@
 //! Names of nodes: `s1` is the server that joined as 1, `c7` the client that joined as 7.
 //!
-//! A node has the same name on the wire, in scripts and in transcripts.
+//! A node has the same name on the wire, in scripts and in transcripts. Only a message that
+//! [`NamedServices`](super::NamedServices) renders calls a server by its name in its service.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,6 +9,8 @@ use std::str::FromStr;
 
 use serde::de::{Deserialize, Deserializer, Error as _, Visitor};
 use serde::ser::{Serialize, Serializer};
+
+use crate::base::aliases::alias_of;
 
 /// The kind of a node, which begins its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -121,8 +124,17 @@ impl NodeName {
     pub fn in_words(self) -> String {
         match self.service() {
             Some(name) => format!("the service {name}"),
-            None => format!("{} {}", self.kind, self.number),
+            None => self.alias().unwrap_or_else(|| format!("{} {}", self.kind, self.number)),
         }
+    }
+
+    /// Returns the node's own name, such as `s4`, also in a message in which it would be `db2`.
+    pub fn id(self) -> impl fmt::Display {
+        OwnName(self)
+    }
+
+    fn alias(self) -> Option<String> {
+        if self.kind == NodeKind::Server { alias_of(self.number) } else { None }
     }
 
     /// Returns whether the node is a server.
@@ -138,7 +150,18 @@ impl NodeName {
 
 impl fmt::Display for NodeName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.parts(&mut itoa::Buffer::new()).into_iter().try_for_each(|part| formatter.write_str(part))
+        match self.alias() {
+            Some(alias) => formatter.write_str(&alias),
+            None => fmt::Display::fmt(&OwnName(*self), formatter),
+        }
+    }
+}
+
+struct OwnName(NodeName);
+
+impl fmt::Display for OwnName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.parts(&mut itoa::Buffer::new()).into_iter().try_for_each(|part| formatter.write_str(part))
     }
 }
 
@@ -174,7 +197,7 @@ pub fn parse_number(digits: &str) -> Option<u32> {
 impl Serialize for NodeName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            serializer.collect_str(self)
+            serializer.collect_str(&self.id())
         } else {
             // Logs on disk hold these codes. Those of clients and servers equal the bytes of a `bool`, which old logs
             // have there.

@@ -2,6 +2,7 @@
 //!
 //! Nothing here imports another module.
 
+mod aliases;
 pub mod clock_rate;
 pub mod date;
 pub mod draw;

@@ -1,17 +1,19 @@
 //! The services that a script has named: `db` for a group of servers, and `db2` for the second of them.
 //!
 //! These are aliases. Traces, directories and addresses keep the [`NodeName`], so no format depends on a script's names.
+//! Nodes get their aliases when a message is [rendered](NamedServices::render); no finished text is searched and replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
+use crate::base::aliases::with_aliases;
 use crate::base::identity::{NodeKind, NodeName};
 
-/// What precedes the number of a server in prose.
-const SERVER: &str = "server ";
-
 /// Servers that one `cluster` command has started under a name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedService {
     /// The name, which does not end in a digit.
     pub name: String,
@@ -33,7 +35,7 @@ impl NamedService {
 }
 
 /// All named services of a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedServices(Vec<NamedService>);
 
 impl NamedServices {
@@ -84,7 +86,7 @@ impl NamedServices {
     /// Returns both names of a node, if it has two: `db2 (s4)`.
     #[must_use]
     pub fn label_of(&self, node: NodeName) -> String {
-        if self.of(node).is_some() { format!("{} ({node})", self.name_of(node)) } else { node.to_string() }
+        if self.of(node).is_some() { format!("{} ({})", self.name_of(node), node.id()) } else { node.to_string() }
     }
 
     /// Divides servers by their services. Those without one form a group too.
@@ -97,50 +99,31 @@ impl NamedServices {
         groups.into_values().collect()
     }
 
-    /// Replaces `s4` and `server 4` by `db2`, except in quotes, in paths, and in what is marked as a program's output.
+    /// Renders a message, in which each part that is a member gets its name in its service. Other parts stay as they are,
+    /// so a node must not have become a string before: `render(format_args!("{node} printed {output}"))`.
     #[must_use]
-    pub fn rename(&self, text: &str) -> String {
-        if self.0.is_empty() {
-            return text.to_owned();
-        }
-        let mut renamed = String::new();
-        for line in text.split_inclusive('\n') {
-            let (prose, output) = line.split_at(start_of_output(line));
-            renamed.extend([&self.rename_prose(prose), output]);
-        }
-        renamed
+    pub fn render(&self, message: impl Display) -> String {
+        self.describe(|| message.to_string())
     }
 
-    fn rename_prose(&self, text: &str) -> String {
-        let (mut renamed, mut rest) = (String::new(), text);
-        while let Some(first) = rest.chars().next() {
-            let length = if let Some((node, length)) = self.leading_member(rest) {
-                renamed += &self.name_of(node);
-                length
-            } else {
-                let length = match first {
-                    '`' | '"' => rest[1..].find(first).map_or(rest.len(), |inside| inside + 2),
-                    _ => leading_word(rest).len().max(first.len_utf8()),
-                };
-                renamed += &rest[..length];
-                length
-            };
-            rest = &rest[length..];
-        }
-        renamed
+    /// Calls a function that builds messages, and [renders](Self::render) each of them. The function must not act on a
+    /// run, and must use [`NodeName::id`] for frozen texts and for paths.
+    pub fn describe<T>(&self, build: impl FnOnce() -> T) -> T {
+        with_aliases(self.0.iter().map(|service| (service.name.clone(), service.numbers.clone())).collect(), build)
     }
 
-    /// Returns the member with which a text begins, and the length of its mention. A legend is no mention.
-    fn leading_member(&self, text: &str) -> Option<(NodeName, usize)> {
-        let (node, length) = match text.strip_prefix(SERVER).map(leading_word) {
-            Some(number) => (self.member(&format!("s{number}"))?, SERVER.len() + number.len()),
-            None => (self.member(leading_word(text))?, leading_word(text).len()),
-        };
-        let is_legend = text[length..].starts_with(&format!(" is {}", self.name_of(node)));
-        (!is_legend).then_some((node, length))
+    /// Returns a frozen text as transcripts have it. The commands that it quotes keep their words, so a
+    /// [legend](Self::legend) follows its first line. Golden files depend on this form.
+    #[must_use]
+    pub fn in_transcript(&self, frozen: impl FnOnce() -> String) -> String {
+        let text = self.describe(frozen);
+        let Some(legend) = self.legend(&text) else { return text };
+        let end = text.split_once('\n').map_or(text.len(), |(heading, _)| heading.trim_end_matches(':').len());
+        format!("{} ({legend}){}", &text[..end], &text[end..])
     }
 
-    /// Returns `s1 is api1, s4 is db2` for the members that a text mentions as `s4` or `server 4`, if there are any.
+    /// Returns `s1 is api1, s4 is db2` for the members whose own names, `s4` or `server 4`, are among the words of a
+    /// text, if there are any.
     #[must_use]
     pub fn legend(&self, text: &str) -> Option<String> {
         if self.0.is_empty() {
@@ -148,59 +131,50 @@ impl NamedServices {
         }
         let text = text.replace("server s", "s").replace("server ", "s");
         let nodes: BTreeSet<_> = text.split(|c: char| !c.is_alphanumeric()).filter_map(|it| self.member(it)).collect();
-        let entries: Vec<_> = nodes.into_iter().map(|node| format!("{node} is {}", self.name_of(node))).collect();
+        let entries: Vec<_> =
+            nodes.into_iter().map(|node| format!("{} is {}", node.id(), self.name_of(node))).collect();
         (!entries.is_empty()).then(|| entries.join(", "))
     }
 
-    /// [Renames](Self::rename) the members in the first line of a message. Later lines may be a program's output, so
-    /// they stay as they are, and a legend explains the names that remain.
+    /// Returns the member with this name of its own, such as `s4`.
     #[must_use]
-    pub fn in_message(&self, text: &str) -> String {
-        let (first, rest) = text.split_at(text.lines().next().unwrap_or_default().trim_end_matches(':').len());
-        let first = self.rename(first);
-        let renamed = format!("{first}{rest}");
-        match self.legend(&renamed) {
-            Some(legend) if !first.contains(&legend) => format!("{first} ({legend}){rest}"),
-            Some(_) | None => renamed,
-        }
-    }
-
-    fn member(&self, word: &str) -> Option<NodeName> {
+    pub fn member(&self, word: &str) -> Option<NodeName> {
         word.parse().ok().filter(|node| self.of(*node).is_some())
     }
-}
-
-/// Returns where a line of a message begins to repeat a program's output without quotes, or else its length.
-fn start_of_output(line: &str) -> usize {
-    if line.trim_start().starts_with("| ") {
-        return 0;
-    }
-    let Some(last) = line.find("; last output: ") else { return line.len() };
-    // An exception may come first: `exited with code 1 after KeyError: s3; last output: bye`.
-    line[..last].find(" after ").unwrap_or(last)
-}
-
-/// Returns the word, hostname or path with which a text begins.
-fn leading_word(text: &str) -> &str {
-    let end = text.find(|c: char| !c.is_alphanumeric() && !"/._-".contains(c)).unwrap_or(text.len());
-    text[..end].trim_end_matches('.')
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const DATA: &str = "s2 `s3` \"server 2\" a/s3 c2";
+
+    fn services() -> NamedServices {
+        NamedServices(vec![NamedService { name: "db".to_owned(), numbers: 2..4 }])
+    }
+
     #[test]
-    fn messages_are_renamed_but_not_what_they_quote() {
-        let services = NamedServices(vec![NamedService { name: "db".to_owned(), numbers: 2..4 }]);
-        for (text, expected) in [
-            ("server 2 → s3:80 (s2), s1, s22, server 22, s3.", "db1 → db2:80 (db1), s1, s22, server 22, db2."),
-            ("s2 has `s3`, \"s3\", a/s3 and s3.log", "db1 has `s3`, \"s3\", a/s3 and s3.log (s3 is db2)"),
-            ("s2 failed after E: s3; last output: s3", "db1 failed after E: s3; last output: s3 (s3 is db2)"),
-            ("s2 printed:\n  s3", "db1 printed (s3 is db2):\n  s3"),
-        ] {
-            assert_eq!(services.in_message(text), expected);
-            assert_eq!(services.in_message(expected), expected);
-        }
+    fn only_the_parts_that_are_members_get_service_names() {
+        let [first, member] = [1, 2].map(NodeName::server);
+        let client = NodeName::client(2);
+        let text =
+            services().describe(|| format!("{first} {member} {} {} {client}: {DATA}", member.in_words(), member.id()));
+        assert_eq!(text, format!("s1 db1 db1 s2 c2: {DATA}"));
+        assert_eq!(services().describe(|| serde_json::to_string(&member).unwrap()), "\"s2\"");
+    }
+
+    #[test]
+    fn names_end_with_the_message_even_after_a_panic() {
+        assert_eq!(services().render(NodeName::server(3)), "db2");
+        assert!(std::panic::catch_unwind(|| services().describe(|| panic!("a bug"))).is_err());
+        assert_eq!(NodeName::server(3).to_string(), "s3");
+    }
+
+    #[test]
+    fn a_legend_follows_the_first_line_of_a_frozen_text() {
+        let member = NodeName::server(2);
+        assert_eq!(services().in_transcript(|| format!("{member} is dead")), "db1 is dead");
+        assert_eq!(services().in_transcript(|| format!("`cut s3` at {member}")), "`cut s3` at db1 (s3 is db2)");
+        assert_eq!(services().in_transcript(|| format!("{member} said:\n  s3")), "db1 said (s3 is db2):\n  s3");
     }
 }

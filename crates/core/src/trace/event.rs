@@ -80,6 +80,8 @@ pub enum Event<'a> {
     Partitioned {
         /// The sides of the partition: `s1 | s2 s3`.
         text: &'a str,
+        /// The sides, with service names.
+        display: &'a str,
     },
     /// The run cannot continue.
     Stopped {
@@ -126,7 +128,10 @@ impl Event<'_> {
                     None => visitor,
                 }
             }
-            Self::Partitioned { text } => visitor.kind(27, "partitioned").text("text", text),
+            Self::Partitioned { text, display } => {
+                let visitor = visitor.kind(27, "partitioned").text("text", text);
+                visitor.saved_if_any("display", (display != text).then_some(display))
+            }
             Self::Stopped { text, reason } => visitor.kind(12, "stopped").text("text", text).saved("stop", reason),
             Self::End { counts } => visitor
                 .kind(11, "end")
@@ -173,6 +178,8 @@ pub enum ScriptEvent<'a> {
     ConditionMet {
         /// The condition and the command.
         text: &'a str,
+        /// The condition and the command, with service names.
+        display: &'a str,
     },
     /// The command is complete. In virtual time, no event is left that is due at that instant.
     Settled,
@@ -201,6 +208,8 @@ pub enum ScriptEvent<'a> {
         line: usize,
         /// The warning, with its frozen text and its message.
         warning: &'a RunWarning,
+        /// The message, with service names.
+        display: &'a str,
         /// More for people to read, such as the last line of a node's log, or an empty text. It may differ between runs
         /// that are otherwise equal, so it is in no trace, hash or golden file.
         details: &'a str,
@@ -232,7 +241,7 @@ impl ScriptEvent<'_> {
             Self::ServiceNamed(service) => {
                 visitor.kind(47, "service").text("name", &service.name).saved("servers", service.servers())
             }
-            Self::ConditionMet { text } => visitor.kind(23, "followed").text("text", text),
+            Self::ConditionMet { text, display: _ } => visitor.kind(23, "followed").text("text", text),
             Self::Settled => visitor.kind(5, "settled"),
             Self::Printed { text } => visitor.kind(1, "printed").text("text", text),
             Self::Answered { text } => visitor.kind(2, "answered").text("text", text),
@@ -240,9 +249,9 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, warning, details: _, is_undecided } => {
+            Self::Warning { line, warning, display, details: _, is_undecided } => {
                 let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
-                let visitor = visitor.saved("display", format_args!("{warning}"));
+                let visitor = visitor.saved("display", display);
                 visitor.saved_if_any("undecided", is_undecided.then_some(true))
             }
             Self::Finding { line, text, kind, problems } => {

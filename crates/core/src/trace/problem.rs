@@ -47,7 +47,7 @@ impl Problem {
     }
 
     /// Sets the words from which the identifier of the finding is derived. Users keep identifiers in file names and JSON
-    /// reports, so these words never change, whatever becomes of `text`.
+    /// reports, so these words never change, whatever becomes of `text`. They name a server by its [`NodeName::id`].
     #[must_use]
     pub fn identified_as(self, frozen: impl Into<String>) -> Self {
         Self { frozen: Some(frozen.into()), ..self }

@@ -67,7 +67,7 @@ impl TraceLines {
 
 impl Observer for TraceLines {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        if let Event::Script(ScriptEvent::Command { text, .. } | ScriptEvent::ConditionMet { text }) = event {
+        if let Event::Script(ScriptEvent::Command { text, .. } | ScriptEvent::ConditionMet { text, .. }) = event {
             (*text).clone_into(&mut self.command);
         }
         let line = self.line.begin().field("event", header.event).field("at", header.at);

@@ -21,13 +21,14 @@ two_texts! {
             ),
         BrokenChain(server: NodeName, flaw: String) =>
             frozen("the blockchain of {} is broken: {flaw}", server.in_words()),
-        NoBlockchain(servers: String) =>
-            frozen("`parts=hashes` needs a blockchain, and there is none on {servers}")
-            message("`parts=hashes` requires a blockchain, but there is none on {servers}"),
+        NoBlockchain(servers: Vec<NodeName>) =>
+            frozen("`parts=hashes` needs a blockchain, and there is none on {}", listed(servers))
+            message("`parts=hashes` requires a blockchain, but there is none on {}", listed(servers)),
         WritesNotReported(server: NodeName) =>
             frozen(
                 "the program of {server} does not report what it writes, so nothing is known of its disk; \
-                 `kill {server}` ends it"
+                 `kill {}` ends it",
+                server.id()
             )
             message(
                 "cannot simulate the disk of {server}: its program neither reports its writes nor runs under the \
@@ -46,9 +47,9 @@ two_texts! {
             message("`flip` needs a file for {server}; add `in \"FILE\"`, with a path in the data directory"),
 
         // Programs.
-        InitUnanswered(limit: Span, nodes: String) =>
-            frozen("no answer to `init` within {limit} from {nodes}")
-            message("no response to `init` from {nodes} within {limit}"),
+        InitUnanswered(limit: Span, nodes: Vec<NodeName>) =>
+            frozen("no answer to `init` within {limit} from {}", separated(nodes, " "))
+            message("no response to `init` from {} within {limit}", separated(nodes, " ")),
         // `problem` says the same as the frozen `missing` and `advice`.
         NotReady(server: NodeName, missing: String, advice: String, problem: String, log: Vec<String>) =>
             frozen("{server} {missing}; {advice}{}", frozen_log(log))
@@ -170,7 +171,7 @@ two_texts! {
 }
 
 /// The servers of one connected component, grouped by digest. Each group says whether it has one.
-type DigestGroups = Vec<(Vec<String>, bool)>;
+type DigestGroups = Vec<(Vec<NodeName>, bool)>;
 
 impl Disagreement {
     /// Returns whether connected servers report different states.
@@ -182,11 +183,15 @@ impl Disagreement {
 
 /// Returns `s1 = s2 differs from s3`. Frozen texts depend on this form.
 fn joined(components: &[DigestGroups]) -> String {
-    let group = |(names, has_digest): &(Vec<String>, bool)| {
-        if *has_digest { names.join(" = ") } else { listed(names) + " without a digest" }
+    let group = |(names, has_digest): &(Vec<NodeName>, bool)| {
+        if *has_digest { separated(names, " = ") } else { listed(names) + " without a digest" }
     };
     let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(" differs from ");
     components.iter().map(component).collect::<Vec<_>>().join("; ")
+}
+
+fn separated(nodes: &[NodeName], separator: &str) -> String {
+    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(separator)
 }
 
 /// Returns `text` between `before` and `after`, or an empty string if there is no text.

@@ -5,6 +5,9 @@
 //!
 //! - `frozen` goes into transcripts, the `text` of a trace and the trace hash. **It never changes.**
 //! - `message` goes to standard error and into reports. It may be reworded at any time. It defaults to `frozen`.
+//!
+//! Nodes are fields of their own type, so that they get their service names when an entry is rendered. In the commands
+//! that frozen texts suggest, they have their `id`.
 
 /// Defines an enum from a table of variants, each with the arguments of `format!` for its two texts. `Display` writes
 /// the message.

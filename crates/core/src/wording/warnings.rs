@@ -165,7 +165,11 @@ two_texts! {
         // Links.
         ConnectionOfDead(server: NodeName) => frozen("{} is dead: only the link is changed", server.in_words()),
         LinksOfDead(server: NodeName) =>
-            frozen("{} is dead, and only its links are changed; `restart {server}` brings it back", server.in_words())
+            frozen(
+                "{} is dead, and only its links are changed; `restart {}` brings it back",
+                server.in_words(),
+                server.id()
+            )
             message("{} is dead, so only its links are changed; `restart {server}` restarts it", server.in_words()),
         NotConnected(one: NodeName, other: NodeName) =>
             frozen("{} and {} are not connected", one.in_words(), other.in_words()),
@@ -181,16 +185,16 @@ two_texts! {
         LinksUnchanged(state: UnchangedLink) =>
             frozen("every link that is named is {}", state.frozen())
             message("each of the selected links {state}"),
-        AlreadyIsolated(nodes: Vec<String>) =>
-            frozen("{} has no link that is open", listed(nodes))
-            message("already isolated: {}", listed(nodes)),
+        AlreadyIsolated(nodes: Vec<NodeName>) =>
+            frozen("{} has no link that is open", listed(nodes.iter().map(|node| node.in_words())))
+            message("already isolated: {}", listed(nodes.iter().map(|node| node.in_words()))),
         PartitionWithoutServers =>
             frozen("there is no server: nothing is done")
             message("there are no servers to partition"),
         PartitionCutsNothing =>
             frozen("no link is cut: there is nobody to part")
             message("the partition cuts no link: all nodes are on the same side"),
-        InNoGroup(servers: Vec<String>) =>
+        InNoGroup(servers: Vec<NodeName>) =>
             frozen(
                 "{} in no group, and so alone: {}",
                 if servers.len() == 1 { "a server is" } else { "servers are" },

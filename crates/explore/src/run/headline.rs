@@ -66,13 +66,7 @@ impl HeadlineRecorder {
 
     /// Returns the line for a finding, or `None` if the finding itself says as much.
     pub fn headline(&self, finding: &ScriptFinding) -> Option<String> {
-        let headline = self.describe(finding)?;
-        // The text of a command's failure has the names from services already, and may quote a log.
-        Some(if finding.kind == FailureKind::Command {
-            headline
-        } else {
-            self.leaders.0.borrow().services.rename(&headline)
-        })
+        self.leaders.0.borrow().services.describe(|| self.describe(finding))
     }
 
     fn describe(&self, finding: &ScriptFinding) -> Option<String> {

@@ -18,9 +18,8 @@ pub(super) struct NodeThread {
 }
 
 impl NodeThread {
-    pub fn new(node: NodeName, mut stack: ThreadStack, failure: &FailureMoment<'_>) -> Self {
+    pub fn new(node: NodeName, stack: ThreadStack, failure: &FailureMoment<'_>) -> Self {
         let [deadline, ended] = [stack.deadline, stack.ended].map(|time| (failure.time_of_run)(node, time?));
-        stack.state = failure.services.rename(&stack.state);
         Self { node, node_name: failure.services.name_of(node), stack, deadline, ended }
     }
 

@@ -51,8 +51,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         }
         if experiment.cluster.readiness(node).is_none() {
             experiment.cluster.refuse_listeners()?;
-            let silent: Vec<_> = experiment.cluster.unready_nodes().iter().map(ToString::to_string).collect();
-            let silent = silent.join(" ");
+            let silent = experiment.cluster.unready_nodes();
             return experiment.report_finding(&CommandFailure::InitUnanswered(limit, silent));
         }
         let late = format!(" within {limit}");

@@ -2,6 +2,7 @@
 //! a summary.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use splitbrain_core::base::{Incarnation, NamedServices, NodeName, Time, counted};
 use splitbrain_core::fault::Stall;
@@ -47,7 +48,7 @@ impl Changes {
             1 => note.clone(),
             _ => format!("{note} x{count}"),
         };
-        notes.into_iter().map(counted).chain(self.connection_notes()).map(|note| self.services.rename(&note)).collect()
+        notes.into_iter().map(counted).chain(self.services.describe(|| self.connection_notes())).collect()
     }
 
     /// Returns what became of connections. Those to the same service that became the same share a note, because a program
@@ -79,7 +80,8 @@ impl Changes {
     }
 
     /// Adds a note, or counts it if it is already there.
-    fn note(&mut self, text: String) {
+    fn note(&mut self, note: impl Display) {
+        let text = self.services.render(note);
         let place = self.notes.len();
         self.notes.entry(text).or_insert((place, 0)).1 += 1;
     }
@@ -115,14 +117,14 @@ impl ChangeCollector {
         let shifted = self.shifted.take();
         match event {
             Event::Script(ScriptEvent::RoleResolved { role, servers }) => {
-                let servers: Vec<_> = servers.iter().map(ToString::to_string).collect();
-                self.changes.note(format!("{role}: {}", servers.join(" ")));
+                let servers: Vec<_> = servers.iter().map(|server| self.services().name_of(*server)).collect();
+                self.changes.note(format_args!("{role}: {}", servers.join(" ")));
             }
             Event::Script(ScriptEvent::ServiceNamed(service)) => self.changes.services.add(service),
-            Event::Script(ScriptEvent::ConditionMet { text }) => self.changes.note((*text).to_owned()),
+            Event::Script(ScriptEvent::ConditionMet { display, .. }) => self.changes.note(display),
             Event::Node(node, NodeEvent::Step { now, changes, .. }) => {
                 if *now != at && shifted != Some(*node) {
-                    self.changes.note(format!("{node} steps by its own clock"));
+                    self.changes.note(format_args!("{node} steps by its own clock"));
                 }
                 self.note_state(*node, changes);
             }
@@ -133,13 +135,13 @@ impl ChangeCollector {
                     Completion::Ok(InvokeOk { value: None, .. }) => "success".to_owned(),
                     Completion::Error(error) => error.code.err_name(),
                 };
-                self.changes.note(format!("{client} `{operation}` is answered late: {answer}"));
+                self.changes.note(format_args!("{client} `{operation}` is answered late: {answer}"));
             }
             Event::Message(message, event) => self.note_message(message, *event),
             Event::Connection(connection, event) => {
                 self.changes.connections.insert(connection.number, (*connection, *event));
             }
-            Event::Partitioned { text } => self.changes.note(format!("partition: {text}")),
+            Event::Partitioned { display, .. } => self.changes.note(format_args!("partition: {display}")),
             Event::Begun { .. }
             | Event::Script(_)
             | Event::Operation(..)
@@ -156,15 +158,18 @@ impl ChangeCollector {
                 self.restarted = (*incarnation > Incarnation(0)).then_some(node);
             }
             NodeEvent::Died { death, losses, .. } => self.note_death(node, *death, losses),
-            NodeEvent::DiskLost(losses) => self.changes.note(format!("{node} lost {}", DiskLoss::summary(losses))),
+            NodeEvent::DiskLost(losses) => self.changes.note(format_args!("{node} lost {}", DiskLoss::summary(losses))),
             NodeEvent::DiskCall(call) => self.note_disk_call(node, call),
             NodeEvent::Stalled(stall) => self.note_stall(node, stall),
             NodeEvent::InputDeferred { from, kind } if !is_heartbeat(kind) => {
-                self.changes.note(format!("{from} -> {node} {kind} waits (paused)"));
+                // The sender need not be a node.
+                let from =
+                    self.services().member(from).map_or_else(|| (*from).to_owned(), |it| self.services().name_of(it));
+                self.changes.note(format_args!("{from} -> {node} {kind} waits (paused)"));
             }
             NodeEvent::TimerShifted { timer, after, asked } => {
                 let (after, asked) = (Time(after.0), Time(asked.0));
-                self.changes.note(format!("{node} timer {timer} after {after} instead of {asked} (clock)"));
+                self.changes.note(format_args!("{node} timer {timer} after {after} instead of {asked} (clock)"));
                 self.shifted = Some(node);
             }
             _ => {}
@@ -172,6 +177,7 @@ impl ChangeCollector {
     }
 
     fn note_stall(&mut self, node: NodeName, stall: &Stall) {
+        let node = self.services().name_of(node);
         self.changes.random_stalls += usize::from(stall.is_random);
         self.changes.note(if stall.is_random && self.changes.random_stalls > MAX_RANDOM_STALLS {
             format!("{node} further thread held")
@@ -182,6 +188,7 @@ impl ChangeCollector {
 
     /// Notes a disk call that a fault has hit. Other calls are too many to be shown.
     fn note_disk_call(&mut self, node: NodeName, call: &DiskCall) {
+        let node = self.services().name_of(node);
         self.changes.note(match call.fault {
             Some(CallFault::Crash) => format!("{node} crashed at call {}: {call}", call.number.unwrap_or_default()),
             Some(CallFault::Full) => format!("{node} {call} failed (ENOSPC)"),
@@ -197,7 +204,7 @@ impl ChangeCollector {
         if is_heartbeat(kind) {
             return;
         }
-        self.changes.note(format!("{from} -> {to} {kind} {event}"));
+        self.changes.note(format_args!("{from} -> {to} {kind} {event}"));
     }
 
     /// Notes at which output a node crashed, and what its disk lost. The death itself needs no note, because the
@@ -207,12 +214,13 @@ impl ChangeCollector {
         match death {
             Death::Killed | Death::Crashed | Death::Refused | Death::Ended => {}
             Death::CrashedWaiting => {
-                self.changes.note(format!("{node} crashed at an output that had waited for its disk"));
+                self.changes.note(format_args!("{node} crashed at an output that had waited for its disk"));
             }
             Death::CrashedAfter { outputs, .. } => {
-                self.changes.note(format!("{node} crashed after {} of a step", counted(outputs as u64, "output")));
+                self.changes.note(format_args!("{node} crashed after {} of a step", counted(outputs as u64, "output")));
             }
         }
+        let node = self.services().name_of(node);
         for FileLoss { file, appends, torn } in losses {
             self.changes.note(match (torn, appends) {
                 (Some(_), _) => format!("{node} lost half of an append to its {file} (torn)"),

@@ -93,17 +93,25 @@ pub fn check_claim(
         Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix(_) => match *servers {
-            [part, whole] if part == whole => Ok(CheckResult::unknown(format!("that both sides are {part}"))),
+            [part, whole] if part == whole => {
+                Ok(CheckResult::unknown(experiment.render(format_args!("that both sides are {part}"))))
+            }
             [part, whole] => check_prefix(experiment, part, whole),
             _ => Ok(CheckResult::unknown(NO_SERVER)),
         },
         Claim::StoresEqual(_) => {
             let stores = inspect_all(experiment, &servers_of(experiment, named), store_entries)?;
-            Ok(check_equal(stores, "store", |stores| (differing_keys(stores), "key")))
+            Ok(experiment
+                .settings
+                .services
+                .describe(|| check_equal(stores, "store", |stores| (differing_keys(stores), "key"))))
         }
         Claim::ChainsEqual(_) => {
             let chains = inspect_all(experiment, &servers_of(experiment, named), SimulatedCluster::inspect_chain)?;
-            Ok(check_equal(chains, "chain", |chains| (differing_blocks(chains), "line")))
+            Ok(experiment
+                .settings
+                .services
+                .describe(|| check_equal(chains, "chain", |chains| (differing_blocks(chains), "line"))))
         }
     }
 }
@@ -178,7 +186,7 @@ fn check_each(
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
     let is_alive = experiment.cluster.runs_program(server);
     let state = if is_alive { "alive".to_owned() } else { describe_death(experiment, server) };
-    CheckResult::new(is_alive, format!("{server} is {state}"))
+    CheckResult::new(is_alive, experiment.render(format_args!("{server} is {state}")))
 }
 
 /// Checks the value of a key in a server's own store. A missing key has the value `ERR_KEY`, as for a `get`.
@@ -190,7 +198,7 @@ fn check_value(
 ) -> Result<CheckResult, RunError> {
     let store = match inspect(experiment, server, SimulatedCluster::inspect_store)?.shown() {
         Ok(store) => store,
-        Err(why) => return Ok(CheckResult::unknown(format!("{server} {why}"))),
+        Err(why) => return Ok(CheckResult::unknown(experiment.render(format_args!("{server} {why}")))),
     };
     // Consoles and workloads also write keys that are no strings. A script names them as they are printed.
     let value_of = |key: &str| {
@@ -215,7 +223,7 @@ fn check_length(
 ) -> Result<CheckResult, RunError> {
     Ok(match inspect(experiment, server, chain_length)?.shown() {
         Ok(length) => CheckResult::new(wanted.fits(length), format!("{server} has {}", counted(length, "block"))),
-        Err(why) => CheckResult::unknown(format!("{server} {why}")),
+        Err(why) => CheckResult::unknown(experiment.render(format_args!("{server} {why}"))),
     })
 }
 
@@ -227,7 +235,10 @@ fn check_leader_count(experiment: &Experiment, wanted: NumberCondition) -> Check
 
 fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -> CheckResult {
     let leader = experiment.cluster.leader();
-    let found = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("that the leader is {leader}"));
+    let found = leader.map_or_else(
+        || "no leader".to_owned(),
+        |leader| experiment.render(format_args!("that the leader is {leader}")),
+    );
     CheckResult::new(leader.is_some_and(is_wanted), found).with_state(reported_roles(experiment), "server")
 }
 
@@ -238,7 +249,7 @@ fn reported_roles(experiment: &Experiment) -> Vec<String> {
         ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
     };
     let servers = experiment.servers.iter().filter(|server| experiment.settings.has_role(**server));
-    servers.map(|server| experiment.settings.services.rename(&role(server))).collect()
+    servers.map(|server| experiment.settings.services.describe(|| role(server))).collect()
 }
 
 /// Returns how and when a dead server died, in words.

@@ -221,7 +221,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
         if let Some(DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. }) = disk_exit {
             let warning = RunWarning::DiskExit(node, effect);
             if experiment.expects_failure_now() {
-                experiment.fail_as_expected(&warning.frozen())?;
+                experiment.fail_as_expected(|| warning.frozen())?;
             } else {
                 // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
                 // does not change its golden file.
@@ -314,7 +314,9 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
 fn run_triggered(experiment: &mut Experiment, condition: &WhenCondition, when: &Statement) -> Result<(), RunError> {
     let command = when.nested();
     let text = format!("{condition}: {}", command.canonical());
-    experiment.cluster.record(ScriptEvent::ConditionMet { text: &text })?;
+    let named_command = command.canonical_in(&experiment.settings.services);
+    let display = experiment.render(format_args!("{condition}: {named_command}"));
+    experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
     experiment.has_triggered_fault |= is_fault(command);
     experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command))?;
     handle_node_exits(experiment)

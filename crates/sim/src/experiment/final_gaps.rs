@@ -17,7 +17,7 @@ const MAX_SEARCHED_BYTES_IN_REAL_TIME: u64 = 1 << 26;
 /// Reports these gaps for a script that has run to its end.
 pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
     let mut gaps = experiment.cluster.stalls.gaps();
-    gaps.extend(experiment.cluster.assertions.unflushed_gap());
+    gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions.unflushed_gap()));
     gaps.extend(disabled_assertions(experiment));
     for gap in gaps {
         experiment.report_gap(gap)?;

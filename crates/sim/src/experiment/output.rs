@@ -65,34 +65,27 @@ pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
 pub struct Warnings {
     sink: Sink,
     script: String,
-    services: NamedServices,
 }
 
 impl Warnings {
     /// Creates an observer that prints to `sink`. `script` is the name of the script.
     #[must_use]
     pub fn new(sink: Sink, script: &str) -> Self {
-        Self { sink, script: script.to_owned(), services: NamedServices::default() }
+        Self { sink, script: script.to_owned() }
     }
 }
 
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning { line, warning, details: "", .. }) => {
-                let warning = self.services.in_message(&warning.to_string());
-                self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
+            Event::Script(ScriptEvent::Warning { line, display, details: "", .. }) => {
+                self.sink.line(format_args!("warning: {}:{line}: {display}", self.script))
             }
-            Event::Script(ScriptEvent::Warning { line, warning, details, .. }) => {
-                let warning = self.services.in_message(&format!("{warning}; {details}"));
-                self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
+            Event::Script(ScriptEvent::Warning { line, display, details, .. }) => {
+                self.sink.line(format_args!("warning: {}:{line}: {display}; {details}", self.script))
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
                 self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))
-            }
-            Event::Script(ScriptEvent::ServiceNamed(service)) => {
-                self.services.add(service);
-                Ok(())
             }
             _ => Ok(()),
         }

@@ -148,7 +148,7 @@ fn compare_draws(
     }
     let message = draws.iter().find_map(|new| {
         let (old, how) = experiment.role_draws.contradiction(new, |server| condition_of(experiment, server))?;
-        Some(describe_contradiction(old, new, how))
+        Some(experiment.settings.services.describe(|| describe_contradiction(old, new, how)))
     });
     for draw in draws {
         experiment.role_draws.add(draw);

@@ -547,7 +547,8 @@ impl Runner {
         experiment.report_gaps(hints)?;
         let silent = experiment.cluster.confirm_starts()?;
         if !silent.is_empty() {
-            let text = format!("the run ended without a response to `init` from {}", names(&silent));
+            let silent = experiment.settings.services.describe(|| names(&silent));
+            let text = format!("the run ended without a response to `init` from {silent}");
             experiment.report_gap(Gap::warning(GapKind::Other, text))?;
         }
         experiment.report_last_gaps()?;
@@ -660,16 +661,16 @@ impl Runner {
     #[must_use]
     pub fn explain(&mut self, error: &RunError) -> String {
         let cluster = &self.experiment.cluster;
-        let hint = match error {
+        let services = &self.experiment.settings.services;
+        let hint = services.describe(|| match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
                 cluster.flood().or_else(|| cluster.conduct.storm.as_ref().map(MessageStorm::with_hint))
             }
             RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
             RunError::System(_) | RunError::Abandoned => None,
-        };
+        });
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = self.experiment.cluster.conduct.sanitizers.explain(&error.to_string());
-        let error = self.experiment.settings.services.in_message(&error);
+        let error = services.describe(|| self.experiment.cluster.conduct.sanitizers.explain(&error.to_string()));
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());

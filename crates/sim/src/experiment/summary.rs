@@ -58,19 +58,16 @@ impl CommandSummary {
         let mut events = self.0.borrow_mut();
         let changes = events.changes.take();
         let links_before = std::mem::replace(&mut events.links, links);
-        let mut parts: Vec<_> = std::mem::take(&mut events.fates)
-            .into_iter()
-            .map(|(fate, nodes)| format!("{fate} {}", listed(&nodes)))
-            .collect();
+        let services = events.changes.services().clone();
+        let fates = std::mem::take(&mut events.fates).into_iter();
+        let mut parts: Vec<_> =
+            services.describe(|| fates.map(|(fate, nodes)| format!("{fate} {}", listed(&nodes))).collect());
         parts.append(&mut events.losses);
-        parts.extend(changes_in_words(&changes));
+        parts.extend(services.describe(|| changes_in_words(&changes)));
         // After `partition`, one of the notes names its groups. A list of all links that it cuts would only repeat
         // them.
         if !std::mem::take(&mut events.is_partitioned) {
-            parts.extend(link_changes(&links_before, &events.links));
-        }
-        for part in &mut parts {
-            *part = events.changes.services().rename(part);
+            parts.extend(services.describe(|| link_changes(&links_before, &events.links)));
         }
         parts.extend(changes.notes());
         let mut lines = std::mem::take(&mut events.answers);
@@ -93,6 +90,7 @@ impl Observer for CommandSummary {
         events.now = at;
         // The transcript's note comes after others and is long, so it would seldom fit into the line.
         if let Event::Node(node, NodeEvent::DiskLost(losses)) = event {
+            let node = events.changes.services().name_of(*node);
             events.losses.push(format!("{node} lost {}", losses_in_brief(losses)));
             return Ok(());
         }

@@ -54,7 +54,7 @@ impl Transcript {
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => self.details('|', text),
             ScriptEvent::Warning { warning, .. } => {
-                self.detail('!', self.changes.services().in_message(&warning.frozen()))
+                self.detail('!', self.changes.services().in_transcript(|| warning.frozen()))
             }
             ScriptEvent::Finding { text, .. } => self.details('!', text),
             // Another observer keeps the snapshot. Roles and conditions are among the changes that `conclude` writes.

@@ -1,8 +1,9 @@
 //! Computes which links a partition cuts, for each shape that `partition` has.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
-use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName, listed};
 
 use crate::network::link::LinkEnds;
 
@@ -13,8 +14,31 @@ pub struct Partition {
     pub cuts: BTreeSet<LinkEnds>,
     /// The links that the partition restores.
     pub mends: BTreeSet<LinkEnds>,
-    /// The partition in words: `s1 | s2 s3`.
-    pub text: String,
+    /// Who is on which side.
+    pub sides: Sides,
+}
+
+/// The sides of a partition. `Display` writes them as transcripts do: `s1 | s2 s3`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sides {
+    /// Groups that are cut off from each other.
+    Groups(Vec<Vec<NodeName>>),
+    /// Two groups, and a server that is connected to both.
+    Bridge([Vec<NodeName>; 2], NodeName),
+    /// Each server, with those whose messages reach it.
+    Ring(Vec<(NodeName, Vec<NodeName>)>),
+}
+
+impl fmt::Display for Sides {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&match self {
+            Self::Groups(groups) => groups.iter().map(|group| names(group)).collect::<Vec<_>>().join(" | "),
+            Self::Bridge([one, other], bridge) => format!("{} | {}, {bridge} with both", names(one), names(other)),
+            Self::Ring(heard) => {
+                listed(heard.iter().map(|(server, others)| format!("{server} hears {}", names(others))))
+            }
+        })
+    }
 }
 
 impl Partition {
@@ -26,7 +50,6 @@ impl Partition {
         let group_of = |node: NodeName| groups.iter().position(|group| group.contains(&node));
         let alone = all.iter().filter(|node| node.is_server() && group_of(**node).is_none());
         let groups: Vec<_> = groups.iter().cloned().chain(alone.map(|&node| vec![node])).collect();
-        let text = groups.iter().map(|group| names(group)).collect::<Vec<_>>().join(" | ");
         let group_of = |node: NodeName| groups.iter().position(|group| group.contains(&node));
         let links = all.iter().flat_map(|&from| all.iter().map(move |&to| (from, to)));
         let (mut cuts, mut mends) = (BTreeSet::new(), BTreeSet::new());
@@ -38,7 +61,7 @@ impl Partition {
                 (Some(_), None) | (None, Some(_)) | (None, None) => false,
             };
         }
-        Self { cuts, mends, text }
+        Self { cuts, mends, sides: Sides::Groups(groups) }
     }
 
     /// Returns the partition into two halves. If they cannot be equal, the first is the smaller one.
@@ -63,13 +86,13 @@ impl Partition {
         let (first, second) = servers.split_at(servers.len() / 2);
         let bridge = second.first().copied();
         let half = |server: NodeName| first.contains(&server);
-        let text = match second.split_first() {
+        let sides = match second.split_first() {
             Some((bridge, rest)) if !first.is_empty() && !rest.is_empty() => {
-                format!("{} | {}, {bridge} with both", names(first), names(rest))
+                Sides::Bridge([first.to_vec(), rest.to_vec()], *bridge)
             }
-            Some(_) | None => names(servers),
+            Some(_) | None => Sides::Groups(vec![servers.to_vec()]),
         };
-        Self::by_direction(servers, text, |from, to| {
+        Self::by_direction(servers, sides, |from, to| {
             half(from) == half(to) || Some(from) == bridge || Some(to) == bridge
         })
     }
@@ -91,20 +114,20 @@ impl Partition {
             apart.min(count - apart) <= others / 2 || (others % 2 == 1 && apart == others)
         };
         let place = |server: NodeName| servers.iter().position(|&other| other == server).expect("one of them");
-        let in_words = |(to, name): (usize, &NodeName)| {
+        let heard_by = |(to, name): (usize, &NodeName)| {
             let seen = (0..count).filter(|&from| from != to && sees(from, to));
-            format!("{name} hears {}", names(&seen.map(|from| servers[from]).collect::<Vec<_>>()))
+            (*name, seen.map(|from| servers[from]).collect())
         };
-        let text = servers.iter().enumerate().map(in_words).collect::<Vec<_>>().join(", ");
-        Self::by_direction(servers, text, |from, to| sees(place(from), place(to)))
+        let sides = Sides::Ring(servers.iter().enumerate().map(heard_by).collect());
+        Self::by_direction(servers, sides, |from, to| sees(place(from), place(to)))
     }
 
     /// Returns the partition that cuts the links between two servers for which `passes` is false, and restores the
     /// others.
-    fn by_direction(servers: &[NodeName], text: String, passes: impl Fn(NodeName, NodeName) -> bool) -> Self {
+    fn by_direction(servers: &[NodeName], sides: Sides, passes: impl Fn(NodeName, NodeName) -> bool) -> Self {
         let links = servers.iter().flat_map(|&from| servers.iter().map(move |&to| (from, to)));
         let (mends, cuts) = links.filter(|(from, to)| from != to).partition(|&(from, to)| passes(from, to));
-        Self { cuts, mends, text }
+        Self { cuts, mends, sides }
     }
 }
 
@@ -159,7 +182,7 @@ mod tests {
             // of links.
             assert!(ring.mends.len() <= servers.len() * (servers.len() / 2) + 1, "{count}");
         }
-        let text = |count| Partition::majorities_ring(&servers(count)).text;
+        let text = |count| Partition::majorities_ring(&servers(count)).sides.to_string();
         assert_eq!(text(3), "s1 hears s2, s2 hears s1 s3, s3 hears s2");
         assert_eq!(text(4), "s1 hears s2 s4, s2 hears s1 s3, s3 hears s2 s4, s4 hears s1 s3");
         assert_eq!(text(5), "s1 hears s2 s5, s2 hears s1 s3, s3 hears s2 s4, s4 hears s3 s5, s5 hears s1 s4");
@@ -170,11 +193,11 @@ mod tests {
     #[test]
     fn halves_and_one_have_the_servers_in_their_order() {
         let halves = Partition::halves(&servers(5));
-        assert_eq!(halves.text, "s1 s2 | s3 s4 s5");
+        assert_eq!(halves.sides.to_string(), "s1 s2 | s3 s4 s5");
         assert_eq!((halves.cuts.len(), halves.mends.len()), (12, 8));
-        assert_eq!(Partition::halves(&servers(1)).text, "s1");
+        assert_eq!(Partition::halves(&servers(1)).sides.to_string(), "s1");
         let drawn: BTreeSet<_> =
-            (0..50).map(|number| Partition::one(&servers(3), Draw::of(1).numbered(number)).text).collect();
+            (0..50).map(|number| Partition::one(&servers(3), Draw::of(1).numbered(number)).sides.to_string()).collect();
         assert_eq!(drawn.into_iter().collect::<Vec<_>>(), ["s1 | s2 s3", "s2 | s1 s3", "s3 | s1 s2"]);
     }
 

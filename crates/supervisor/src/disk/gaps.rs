@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use splitbrain_core::base::{NodeName, grouped};
+use splitbrain_core::base::grouped;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_disk::{KeptChange, LOG_BYTES, LogLimit, MAX_OUTSIDE_FILES, OutsideUse};
 
 use crate::disk::ROOT;
 
-pub fn of_kept_change(node: NodeName, KeptChange { path, limit }: &KeptChange) -> Gap {
+pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Gap {
     let size = format!("{} MiB", LOG_BYTES >> 20);
     let (cause, remedy) = match limit {
         LogLimit::Size => {
@@ -33,7 +33,7 @@ pub fn of_kept_change(node: NodeName, KeptChange { path, limit }: &KeptChange) -
     Gap::new(GapKind::DiskModelLimit, Impact::LaterChecks, message)
 }
 
-pub fn of_outside_file(node: NodeName, usage: OutsideUse, path: &Path) -> Gap {
+pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path) -> Gap {
     let file = path.to_string_lossy().escape_debug().to_string();
     let (impact, cause) = match usage {
         OutsideUse::UnsyncedData => {

@@ -21,7 +21,7 @@ use std::{fs, io};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_container::DiskConfig;
-use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
@@ -39,7 +39,8 @@ const UNNAMED: char = '#';
 const NOTES_FILE: &str = "notes";
 
 pub struct Disk {
-    node: NodeName,
+    /// The name of the node in messages.
+    node_name: String,
     /// The data directory, as the kernel writes it in `/proc`.
     root: PathBuf,
     log_file: PathBuf,
@@ -87,7 +88,7 @@ fn shown(path: &Path) -> String {
 }
 
 impl Disk {
-    pub fn open(node: NodeName, config: &DiskConfig, data: PathBuf, tearing: Draw) -> io::Result<Self> {
+    pub fn open(node_name: String, config: &DiskConfig, data: PathBuf, tearing: Draw) -> io::Result<Self> {
         let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = config.setup.clone();
         let log_file = config.log_file.to_path_buf();
         let mut log = UndoLog::new(model);
@@ -108,7 +109,7 @@ impl Disk {
             let _ = fs::remove_file(file);
         }
         Ok(Self {
-            node,
+            node_name,
             root: root_of(data),
             log_file,
             log,

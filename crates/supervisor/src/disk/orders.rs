@@ -33,7 +33,7 @@ impl Disk {
     /// Returns what the power loss that comes next cannot test. It ends the processes `pids`.
     fn gaps_of_power_loss(&mut self, pids: &[i32]) -> io::Result<Vec<Gap>> {
         for change in self.log.kept_changes(&self.root)? {
-            self.unreported_gaps.push(gaps::of_kept_change(self.node, &change));
+            self.unreported_gaps.push(gaps::of_kept_change(&self.node_name, &change));
         }
         if let Some((usage, path)) = self.notes.outside.lose_power(self.has_lost_power, pids) {
             self.report_outside_file(usage, &path);

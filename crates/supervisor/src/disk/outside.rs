@@ -32,7 +32,7 @@ impl Disk {
     /// Reports only the first file of each use, since a store may have thousands.
     pub(super) fn report_outside_file(&mut self, usage: OutsideUse, path: &Path) {
         if self.reported_uses.insert(usage) {
-            self.unreported_gaps.push(gaps::of_outside_file(self.node, usage, path));
+            self.unreported_gaps.push(gaps::of_outside_file(&self.node_name, usage, path));
         }
     }
 }

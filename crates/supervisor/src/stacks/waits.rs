@@ -177,7 +177,7 @@ impl Supervisor {
             IpAddr::V4(_) | IpAddr::V6(_) => None,
         };
         Some(match node {
-            Some(node) => format!("{name} to {node}:{}", peer.port()),
+            Some(node) => format!("{name} to {}:{}", network.config.services.name_of(node), peer.port()),
             None => format!("{name} to {peer}"),
         })
     }

@@ -151,8 +151,9 @@ impl SimulatedCluster {
         let Some(console) = self.nodes.get_mut(name).and_then(|node| node.console.as_mut()) else { return Ok(()) };
         let lines = console.read(now)?;
         if std::mem::take(&mut console.has_skipped_output) && console.kind == ConsoleKind::Terminal {
-            let message =
-                format!("{name} printed more than 16 MiB at once, and the transcript has only the end; print less");
+            let message = self.services.render(format_args!(
+                "{name} printed more than 16 MiB at once, and the transcript has only the end; print less"
+            ));
             self.unreported_gaps.push(Gap::warning(GapKind::TruncatedOutput, message));
         }
         for text in &lines {

@@ -77,10 +77,10 @@ impl SimulatedCluster {
 
     fn report_detached_file(&mut self, name: NodeName) {
         let Some(file) = self.node(name).disk.detached_file.take() else { return };
-        let message = format!(
+        let message = self.services.render(format_args!(
             "{file:?} of {name} has a hard link outside its data directory, so `flip` has changed a copy, which open \
              descriptors do not see and whose earlier writes survive a crash; copy the file instead of linking it"
-        );
+        ));
         self.unreported_gaps.push(Gap::warning(GapKind::DiskModelLimit, message));
     }
 

@@ -216,9 +216,9 @@ impl SimulatedCluster {
         let start = NodeStart { name, program, files: &node.disk.files, lines, beginning, disk: disk.as_ref() };
         let host = self.spawner.spawn(start).map_err(|error| self.start_failure(error))?;
         if model != disk.as_ref().map(|setup| setup.model) {
-            let message = format!(
+            let message = self.services.render(format_args!(
                 "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
-            );
+            ));
             self.unreported_gaps.push(Gap::warning(GapKind::NoEffect, message));
         }
         node.runtime = host.runtime();

@@ -48,13 +48,14 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// If an observer fails.
-    pub fn partition(&mut self, Partition { cuts, mends, text }: &Partition, id: FaultId) -> Result<(), RunError> {
+    pub fn partition(&mut self, Partition { cuts, mends, sides }: &Partition, id: FaultId) -> Result<(), RunError> {
         self.switch.begin_partition(id, |link| cuts.contains(&link));
         for &link in mends {
             self.switch.mend(link);
         }
         self.cut_layer(&cuts.iter().copied().collect::<Vec<_>>(), CutLayer::Partition, id)?;
-        self.record(Event::Partitioned { text })
+        let display = self.services.render(sides);
+        self.record(Event::Partitioned { text: &sides.to_string(), display: &display })
     }
 
     /// Cuts a new server from all others if a partition is in force. Returns whether one is.

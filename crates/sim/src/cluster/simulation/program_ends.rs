@@ -125,18 +125,20 @@ impl SimulatedCluster {
         if !end.is_expected && self.node(name).stop_signal.is_none() {
             // `expect exit` accepts any status.
             if self.node(name).end_is_expected || self.responds_to_line(name) {
-                self.unreported_gaps
-                    .push(Gap::warning(GapKind::Other, format!("{name} crashed with {signal}; see its log")));
+                self.unreported_gaps.push(Gap::warning(
+                    GapKind::Other,
+                    self.services.render(format_args!("{name} crashed with {signal}; see its log")),
+                ));
             }
             return None;
         }
         if self.has_program_disk(name)
             && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
         {
-            let message = format!(
+            let message = self.services.render(format_args!(
                 "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
                 cause.line
-            );
+            ));
             self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
             return None;
         }
@@ -148,10 +150,10 @@ impl SimulatedCluster {
         if let Some(code @ 1..128) = end.code
             && self.node(name).stop_signal == Some(Signal::SIGTERM)
         {
-            let message = format!(
+            let message = self.services.render(format_args!(
                 "{name} exited with code {code} after SIGTERM, so its shutdown may have failed; see its log, and exit \
                  with 0 after a clean shutdown"
-            );
+            ));
             self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
         }
     }

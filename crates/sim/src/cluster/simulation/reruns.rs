@@ -86,11 +86,11 @@ impl SimulatedCluster {
         log::info!(target: SCRIPT, "{node} t={} is back in the step with the loop", self.now);
         self.end_rerun();
         if digest != goal.digest {
-            let message = format!(
+            let message = self.services.render(format_args!(
                 "{MAY_NOT_REPEAT}: it started again for a spin loop of {node}, and the nodes wrote other bytes than \
                  before; the output up to {} s is that of the earlier attempt",
                 goal.at
-            );
+            ));
             self.unreported_gaps.push(Gap::warning(GapKind::HostFallback, message));
         }
         Ok(())

@@ -69,7 +69,7 @@ impl Sanitizers {
         for known in self.reports.iter_mut().filter(|known| known.told == Told::Nothing) {
             known.told = Told::Summary;
             let file = match known.source {
-                ReportSource::Log => format!("nodes/{}/log", known.node),
+                ReportSource::Log => format!("nodes/{}/log", known.node.id()),
                 ReportSource::Command => "trace.jsonl".to_owned(),
             };
             let message = format!("{}; `master --out DIR SCRIPT` saves the report in DIR/{file}", known.headline());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{Date, Incarnation, NodeMap, NodeName, Span, SystemError, Time};
+use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Trace};
 use splitbrain_core::wire::control::Revision;
@@ -46,6 +46,8 @@ pub struct SimulatedCluster {
     pub may_have_disks: bool,
     /// The crashes at disk calls whose commands the script has not reached, in its order.
     pub(crate) crashes_at_calls: Vec<CrashAtCall>,
+    /// The services that have started, for the names in messages.
+    pub(crate) services: NamedServices,
     pub(crate) spawner: Box<dyn Spawner>,
     pub(crate) trace: Trace,
     pub(crate) interruption: Interruption,
@@ -298,7 +300,7 @@ impl SimulatedCluster {
             None => {}
         }
         if let ProtocolError::NoSupervisor(why) = error {
-            let attempt = format!("run {name} in virtual time");
+            let attempt = self.services.render(format_args!("run {name} in virtual time"));
             return SystemError { attempt, source: std::io::Error::other(why) }.into();
         }
         let host = self.host(name);

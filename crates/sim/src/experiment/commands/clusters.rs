@@ -120,6 +120,7 @@ fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), R
     if let Some(spec) = experiment.settings.server_program.spec_mut() {
         spec.services.add(service);
     }
+    experiment.cluster.services.add(service);
     experiment.cluster.record(ScriptEvent::ServiceNamed(service))?;
     let mut is_cut_off = false;
     // None of them has started yet, so they keep their links to each other.
@@ -144,10 +145,10 @@ fn check_shared_ports(experiment: &Experiment, service: &NamedService) -> Result
         let has_port =
             |other: &NodeName| cluster.runs_program(*other) && port_of(cluster.spec_of(*other), *other) == Some(port);
         if let Some(other) = experiment.servers().into_iter().find(has_port) {
-            let reason = format!(
+            let reason = experiment.render(format_args!(
                 "{other} has that port, and `network=localhost` shares all ports; `{{id}}` begins at 1 in each \
                  service, so give each its own range"
-            );
+            ));
             return Err(SystemError {
                 attempt: format!("start {name} on port {port}"),
                 source: std::io::Error::other(reason),

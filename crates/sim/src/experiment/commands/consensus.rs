@@ -92,8 +92,8 @@ impl Command for PrintLeader {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let leader = experiment.cluster.leader().map_or_else(|| "none".to_owned(), |leader| leader.to_string());
-        experiment.print(&experiment.settings.services.rename(&leader))
+        let leader = experiment.cluster.leader().map_or_else(|| "none".to_owned(), |leader| experiment.render(leader));
+        experiment.print(&leader)
     }
 
     fn facts(&self) -> CommandFacts<'_> {

@@ -92,6 +92,7 @@ pub fn check_output(
         let Some(output) = experiment.cluster.console_output(*node)? else { continue };
         output.note_check();
         if sense == ClaimSense::HoldsNot && may_buffer && output.all().end == 0 && !output.has_had_input() {
+            let node = experiment.render(node);
             let message =
                 format!("{node} has printed nothing at all; if it buffers its output, use `console=terminal`");
             experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
@@ -104,7 +105,7 @@ pub fn check_output(
     if let Some((node, _)) = undecided
         && !searches.iter().any(has_failed)
     {
-        return Ok(too_much_output(*node));
+        return Ok(experiment.settings.services.describe(|| too_much_output(*node)));
     }
     let Some((node, holds)) = result else { return Ok(passed(nodes, sense)) };
     if let Some(output) = experiment.cluster.console_output(node)?
@@ -113,7 +114,8 @@ pub fn check_output(
     {
         return Ok(CheckResult::depending_on_quotes(word));
     }
-    Ok(match experiment.cluster.console_output(node)? {
+    let output = experiment.cluster.console_output(node)?;
+    Ok(experiment.settings.services.describe(|| match output {
         Some(output) if holds == Some(true) => CheckResult { holds, ..describe_match(node, view(output), wanted) },
         Some(output) => {
             let mut result = CheckResult { holds, ..describe_output(node, view(output)) };
@@ -125,7 +127,7 @@ pub fn check_output(
             result
         }
         None => CheckResult::unknown(format!("that {node} runs no program; `client=` on the `run` line gives it one")),
-    })
+    }))
 }
 
 /// The search in the output of one node. Later output may push a match out of view, or spoil an equality.
@@ -212,7 +214,7 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
     let (mut first, mut response, mut truncated) = (None, String::new(), None);
     for &server in servers {
         let Some(output) = cluster.console_output(server)? else {
-            return Ok(CheckResult::unknown(format!("that {server} has no console")));
+            return Ok(CheckResult::unknown(cluster.services.render(format_args!("that {server} has no console"))));
         };
         if output.all().is_truncated {
             truncated = Some(server);
@@ -227,12 +229,14 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
             let [one, other] = [expected, text].map(|text| {
                 text.lines().nth(same).map_or("missing".to_owned(), |line| format!("\"{}\"", quoted(line)))
             });
-            let found = format!("that line {} is {one} on {reference}, but {other} on {server}", same + 1);
+            let found = cluster
+                .services
+                .render(format_args!("that line {} is {one} on {reference}, but {other} on {server}", same + 1));
             return Ok(CheckResult::new(false, found));
         }
     }
     Ok(if let Some(server) = truncated {
-        too_much_output(server)
+        cluster.services.describe(|| too_much_output(server))
     } else if response.is_empty() {
         let found =
             "no output to compare; check the typed command, and wait for the response with `wait` or `within TIME`";
@@ -297,7 +301,8 @@ pub fn check_exit(
     let Some((node, holds)) = result? else { return Ok(passed(nodes, sense)) };
     let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
     let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.all().text));
-    Ok(CheckResult { holds, found: format!("that {node} is {state}"), state: lines.unwrap_or_default(), gap: None })
+    let found = experiment.render(format_args!("that {node} is {state}"));
+    Ok(CheckResult { holds, found, state: lines.unwrap_or_default(), gap: None })
 }
 
 fn passed(nodes: &[NodeName], sense: ClaimSense) -> CheckResult {

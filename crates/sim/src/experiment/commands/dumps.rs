@@ -69,6 +69,7 @@ fn dump_of(
         return Ok(Inspected::NotShown);
     }
     if ended.is_truncated {
+        let server = experiment.render(server);
         let message = format!("the command of the snapshot has printed more than 1 MiB on {server}; {SHORTEN_OUTPUT}");
         experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
         return Ok(Inspected::NotShown);

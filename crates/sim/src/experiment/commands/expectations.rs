@@ -309,16 +309,19 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
     }
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
-    let (expected, found) = (format!("{expectation}{within}"), result.found);
-    let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
+    let found = result.found;
     if experiment.cluster.has_crashed_early() {
-        return Ok(failure.into());
+        let expected = experiment.render(format_args!("{expectation}{within}"));
+        return Ok(CommandFailure::Unexpected(message.clone(), expected, found).into());
     }
+    let expected = format!("{expectation}{within}");
+    let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
     let has_elections = claim.is_about_leaders() && experiment.settings.leader_command.is_none();
     let hint = match paused {
         _ if has_elections => experiment.settings.timeout_hint().unwrap_or_default(),
-        Some(node) => format!("\n  a paused node cannot respond; `resume {node}` first, or check only the others"),
+        Some(node) => experiment
+            .render(format_args!("\n  a paused node cannot respond; `resume {node}` first, or check only the others")),
         None => String::new(),
     };
     let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
@@ -462,7 +465,7 @@ fn await_outputs(
             undecided = Some(last.clone());
         } else if last.holds != Some(wanted) {
             if nodes.len() > 1 {
-                last.found = format!("{} on {node}", last.found);
+                last.found = experiment.render(format_args!("{} on {node}", last.found));
             }
             return Ok(last);
         }

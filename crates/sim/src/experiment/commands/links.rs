@@ -197,8 +197,7 @@ impl Command for Isolate {
             }
         }
         if experiment.cluster.cut(&links.into_iter().collect::<Vec<_>>(), fault_id)? == 0 && !nodes.is_empty() {
-            let nodes: Vec<_> = nodes.into_iter().map(NodeName::in_words).collect();
-            experiment.refuse(&RunWarning::AlreadyIsolated(nodes))?;
+            experiment.refuse(&RunWarning::AlreadyIsolated(nodes.into_iter().collect()))?;
         }
         Ok(())
     }
@@ -250,8 +249,8 @@ fn print_broken_links(experiment: &mut Experiment, node: NodeName, margin: &str)
             (true, false) => CutDirection::Outgoing,
             (false, true) => CutDirection::Incoming,
         };
-        let line = format!("{margin}{}", printed::cut_link(node, other, broken));
-        experiment.print(&experiment.settings.services.rename(&line))?;
+        let link = experiment.settings.services.describe(|| printed::cut_link(node, other, broken));
+        experiment.print(&format!("{margin}{link}"))?;
     }
     Ok(())
 }

@@ -196,11 +196,13 @@ fn describe_outage(experiment: &mut Experiment, goal: &ServiceGoal, missing: Mis
     let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
     let among = match &goal.servers {
         Some(servers) if missing.server.is_none() => {
-            format!(" of {}", Vec::from_iter(servers.iter().map(NodeName::to_string)).join(","))
+            format!(" of {}", Vec::from_iter(servers.iter().map(|server| experiment.render(server))).join(","))
         }
         _ => String::new(),
     };
-    let (mut text, mut evidence, mut events) = (format!("{missing}{among} within {limit}"), String::new(), Vec::new());
+    let mut text = experiment.render(format_args!("{missing}{among} within {limit}"));
+    let mut evidence = String::new();
+    let mut events = Vec::new();
     let mut has_cause = false;
     for server in servers.unwrap_or_else(|| Vec::from_iter(run.servers())) {
         let state = match run.last_errors.get(&server) {
@@ -209,10 +211,10 @@ fn describe_outage(experiment: &mut Experiment, goal: &ServiceGoal, missing: Mis
             None => "does not respond".to_owned(),
         };
         if !has_cause && run.last_errors.contains_key(&server) {
-            text += &format!(": {server} {state}");
+            text += &experiment.render(format_args!(": {server} {state}"));
             has_cause = true;
         }
-        evidence += &format!("\n  {server} {state}");
+        evidence += &experiment.render(format_args!("\n  {server} {state}"));
         let log = experiment.cluster.log_since_start(server);
         for line in &log[log.len().saturating_sub(LOG_LINES)..] {
             evidence += &format!("\n    | {line}");

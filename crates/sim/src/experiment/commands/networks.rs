@@ -100,8 +100,7 @@ impl Command for PrintNetwork {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let links = experiment.cluster.link_states();
         for ((from, to), state) in &links {
-            experiment
-                .print(&experiment.settings.services.rename(&format!("{from} -> {to}: {}", state_in_words(state))))?;
+            experiment.print(&experiment.render(format_args!("{from} -> {to}: {}", state_in_words(state))))?;
         }
         let others = if links.is_empty() { "all links" } else { "all others" };
         experiment.print(&format!("{others}: open, {}", limits::DEFAULT_DELAY))

@@ -93,9 +93,8 @@ fn partition_into_groups(
     let groups: Vec<Vec<NodeName>> = groups.iter().map(members).collect();
     let names = experiment.cluster.node_names();
     let is_named = |node: &NodeName| groups.iter().any(|group| group.contains(node));
-    let unnamed: Vec<_> = names.iter().filter(|node| node.is_server() && !is_named(node)).collect();
+    let unnamed: Vec<_> = names.iter().filter(|node| node.is_server() && !is_named(node)).copied().collect();
     if !unnamed.is_empty() {
-        let unnamed: Vec<_> = unnamed.into_iter().map(ToString::to_string).collect();
         experiment.warn(&RunWarning::InNoGroup(unnamed))?;
     }
     let mut partition = Partition::into_groups(&groups, &names);

@@ -91,6 +91,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
             if are_several { format!("{}: ", experiment.settings.services.name_of(node)) } else { String::new() };
         print_lines(experiment, &prefix, ended.output.lines())?;
         if ended.is_truncated {
+            let node = experiment.render(node);
             let message = format!(
                 "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
                 quoted(&started.command)
@@ -128,7 +129,7 @@ pub fn report_failure(
         warn_of_excused_load(experiment, &failure, started.source.0)?;
     }
     if is_excused {
-        experiment.fail_as_expected(&failure.frozen())
+        experiment.fail_as_expected(|| failure.frozen())
     } else {
         experiment.conclude("exec", failure.into())
     }
@@ -139,6 +140,7 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     if experiment.expects_failure() {
         return Ok(());
     }
+    let failure = experiment.render(failure);
     let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
     experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))
 }
@@ -303,9 +305,10 @@ pub fn start_at(
         let failure = CommandFailure::ExecAtDead(node);
         if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
             warn_of_excused_load(experiment, &failure, experiment.current_line())?;
-            experiment.fail_as_expected(&failure.frozen())?;
+            experiment.fail_as_expected(|| failure.frozen())?;
         } else {
             if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
+                let node = experiment.render(node);
                 let message = format!("the command did not run, because {node} is dead; run it on a live node");
                 experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
             }

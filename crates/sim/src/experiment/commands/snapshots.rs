@@ -220,8 +220,7 @@ fn snapshot_of(
                 let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
                 let without: Vec<_> = without.map(|(server, _)| *server).collect();
                 if !without.is_empty() {
-                    let servers = names(&without);
-                    experiment.report_finding(&CommandFailure::NoBlockchain(servers))?;
+                    experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
                 }
                 let line = if has_hashes { block_with_hashes } else { block_in_words };
                 let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
@@ -251,9 +250,9 @@ fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected
     output.note_check();
     let output = output.all();
     if output.is_truncated {
-        let message = format!(
+        let message = experiment.render(format_args!(
             "{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot; print less"
-        );
+        ));
         experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
         return Ok(Inspected::NotShown);
     }
@@ -296,7 +295,7 @@ impl SnapshotText {
     ) -> Vec<(Vec<NodeName>, T)> {
         let mut shown = Vec::new();
         for (servers, held) in group_equal(inspected) {
-            let names = self.services.rename(&names(&servers));
+            let names = self.services.describe(|| names(&servers));
             match held {
                 Inspected::Shown(held) => {
                     self.has_state |= part != SnapshotPart::Output;
@@ -323,7 +322,7 @@ impl SnapshotText {
     fn into_text(mut self) -> String {
         let absent = group_equal(self.absent.into_iter().collect());
         for (servers, why) in absent {
-            self.lines.push(format!("{}: {why}", self.services.rename(&names(&servers))));
+            self.lines.push(format!("{}: {why}", self.services.describe(|| names(&servers))));
         }
         self.lines.iter().map(|line| format!("{}\n", printed::on_one_line(line))).collect()
     }

@@ -353,12 +353,13 @@ fn component_from(
 fn describe_difference(components: &[Component], cluster: &SimulatedCluster) -> Disagreement {
     let mut differing = Vec::new();
     for component in components.iter().filter(|component| !component.agrees(cluster)) {
-        let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
+        let mut groups: BTreeMap<_, Vec<NodeName>> = BTreeMap::new();
         for place in &component.servers {
-            groups.entry(cluster.digest(place.server)).or_default().push(place.server.to_string());
+            groups.entry(cluster.digest(place.server)).or_default().push(place.server);
         }
         let mut groups: Vec<_> = groups.into_iter().map(|(digest, names)| (names, digest.is_some())).collect();
-        groups.sort();
+        // Frozen texts have the groups in the order of their names as strings.
+        groups.sort_by_cached_key(|(servers, _)| servers.iter().map(ToString::to_string).collect::<Vec<_>>());
         differing.push(groups);
     }
     Disagreement::Digests(differing)

@@ -163,8 +163,8 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
     // The first stall of each node that has not joined yet.
     let (mut waiting, mut named, mut commands) =
         (Vec::<(NodeName, SourceSpan)>::new(), BTreeSet::new(), BTreeSet::new());
-    let error = |text: String, place| {
-        Some(Diagnostic::new(services.rename(&text), place).label("in this command").help(WHERE_TO_PUT))
+    let error = |text: std::fmt::Arguments<'_>, place| {
+        Some(Diagnostic::new(services.render(text), place).label("in this command").help(WHERE_TO_PUT))
     };
     for statement in statements {
         statement.action.prepare(&mut joined);
@@ -172,7 +172,7 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
         waiting.retain(|(node, _)| !has_joined(node));
         if let Some(spec) = statement.action.node_spec() {
             if let Some((node, place)) = waiting.first() {
-                return error(format!("another `run` follows before {node} starts"), *place);
+                return error(format_args!("another `run` follows before {node} starts"), *place);
             }
             (has_plan, has_client_hosts) = (spec.options.threads.is_some(), spec.network.is_some());
         }
@@ -180,12 +180,12 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
         let Some(command) = stall.and_then(|stall| stall.stall_command(services)) else { continue };
         let (node, is_new) = (command.node, commands.insert(command));
         if !has_plan {
-            return error("`stall` requires the option `threads` of `run`".to_owned(), statement.place);
+            return error(format_args!("`stall` requires the option `threads` of `run`"), statement.place);
         } else if !node.is_server() && !has_client_hosts {
             let text = format!("{node} is a built-in client, and has no threads to hold");
             return Some(Diagnostic::new(text, statement.place).label("in this command").help("name a server"));
         } else if has_joined(&node) {
-            return error(format!("{node} has started before this `stall`"), statement.place);
+            return error(format_args!("{node} has started before this `stall`"), statement.place);
         } else if !is_new {
             let text = "an earlier `stall` is the same".to_owned();
             return Some(Diagnostic::new(text, statement.place).label("in this command").help("use another `hit`"));
@@ -197,5 +197,5 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
             waiting.push((node, statement.place));
         }
     }
-    waiting.first().and_then(|(node, place)| error(format!("{node} never starts"), *place))
+    waiting.first().and_then(|(node, place)| error(format_args!("{node} never starts"), *place))
 }

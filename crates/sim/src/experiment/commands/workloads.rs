@@ -257,6 +257,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
         && run.clients.iter().any(|client| client.server == server)
         && has_lost_access(experiment, run, server)
     {
+        let server = experiment.render(server);
         let message = format!(
             "the running workload cannot reach the new program of {server}; repeat `adapter=`, `gateway=`, or `read=` \
              and `write=` on its `run` line"
@@ -385,7 +386,8 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let messages = messages - run.earlier_messages;
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
-    let mut report = run.workload.check(&run.operations);
+    let services = experiment.settings.services.clone();
+    let mut report = services.describe(|| run.workload.check(&run.operations));
     let figures = common_figures(&*run.workload, &run.operations, messages)
         .into_iter()
         .chain(std::mem::take(&mut report.figures))
@@ -413,7 +415,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     };
     let is_excused = |server: &NodeName| is_silence_unproven || excuse_of(*server).is_some();
     if report.problems.is_empty() {
-        let never = what_never_succeeded(&run.operations);
+        let never = services.describe(|| what_never_succeeded(&run.operations));
         let are_excused = run.clients.iter().all(|client| is_excused(&client.server));
         report.unknown.extend(never.in_outage);
         if are_excused {
@@ -427,21 +429,24 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         let (excused, silent): (Vec<_>, Vec<_>) = run.silent_servers().into_iter().partition(is_excused);
         // Nobody expects a response from a dead or paused server.
         let running = excused.into_iter().filter(|server| experiment.cluster.is_running(*server));
-        silence_gaps.extend(running.map(|server| excused_silence(server, excuse_of(server))));
+        silence_gaps.extend(running.map(|server| services.describe(|| excused_silence(server, excuse_of(server)))));
         report.problems.extend(silent.into_iter().map(|server| {
             let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
             let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
             let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
             let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
-            Problem::of(unanswered, format!("{server} stopped responding, and no active fault explains it{last}"))
-                .identified_as(format!("{server} answers no more, and no fault is left that explains it{frozen_last}"))
+            Problem::of(
+                unanswered,
+                services.render(format_args!("{server} stopped responding, and no active fault explains it{last}")),
+            )
+            .identified_as(format!("{server} answers no more, and no fault is left that explains it{frozen_last}"))
         }));
     }
     if !report.problems.is_empty() {
         report.problems.extend(possible_causes(experiment, &run).map(Problem::from));
-        report.problems.extend(last_adapter_failure(&run).map(Problem::from));
+        report.problems.extend(services.describe(|| last_adapter_failure(&run)).map(Problem::from));
     } else if !report.unknown.is_empty() {
-        report.unknown.extend(last_adapter_failure(&run));
+        report.unknown.extend(services.describe(|| last_adapter_failure(&run)));
     }
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
@@ -503,7 +508,8 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     let running = experiment.workloads.running.as_mut();
     let Some(run) = running.filter(|run| !run.workload.measures_the_end()) else { return Ok(()) };
     run.workload.note_others(&others);
-    let (name, problems) = (run.kind.name, run.workload.check(&run.operations).problems);
+    let name = run.kind.name;
+    let problems = experiment.settings.services.describe(|| run.workload.check(&run.operations).problems);
     if !problems.is_empty() {
         return experiment.conclude(name, describe_problems(name, problems));
     }
@@ -587,7 +593,9 @@ fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<
     let faults = has_faults
         .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
-    faults.into_iter().chain(damaged.map(|server| format!("the script destroyed data on the disk of {server}")))
+    faults.into_iter().chain(
+        damaged.map(|server| experiment.render(format_args!("the script destroyed data on the disk of {server}"))),
+    )
 }
 
 fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {

@@ -67,7 +67,7 @@ impl Experiment {
         if self.cluster.trace.is_muted() { None } else { self.gaps.output.as_ref() }
     }
 
-    /// Reports a gap, by default at the current command.
+    /// Reports a gap, by default at the current command. A message that names servers is [rendered](Self::render).
     pub fn report_gap(&mut self, mut gap: Gap) -> Result<(), RunError> {
         gap.line = gap.line.or(self.current().map(|(line, _)| *line));
         self.report_gaps([gap])
@@ -75,8 +75,7 @@ impl Experiment {
 
     /// Reports gaps that do not belong to the current command.
     pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
-        for mut gap in gaps {
-            gap.message = self.settings.services.in_message(&gap.message);
+        for gap in gaps {
             if gap.impact == Impact::LaterChecks {
                 if self.gaps.pending.len() < MAX_GAPS {
                     self.gaps.pending.push((gap, self.gaps.earlier_checks));
@@ -104,7 +103,7 @@ impl Experiment {
 
     /// Warns of the reports of sanitizers that no failure has shown.
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
-        let gaps = self.cluster.conduct.sanitizers.take_gaps();
+        let gaps = self.settings.services.describe(|| self.cluster.conduct.sanitizers.take_gaps());
         self.report_gaps(gaps)
     }
 
@@ -156,11 +155,12 @@ impl Experiment {
     }
 
     pub(super) fn warn_at(&mut self, line: usize, warning: &RunWarning, details: &str) -> Result<(), RunError> {
-        let message = if details.is_empty() { warning.to_string() } else { format!("{warning}; {details}") };
+        let display = &self.render(warning);
+        let message = if details.is_empty() { display.clone() } else { format!("{display}; {details}") };
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
-        self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })?;
+        self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
         self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))
     }
 }

@@ -79,7 +79,8 @@ impl Hints {
     /// Returns the hints that no finding has shown, as warnings.
     pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = self.take_urgent(cluster);
-        gaps.extend(self.take_bug_hints(cluster).into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
+        let hints = cluster.services.describe(|| self.take_bug_hints(cluster));
+        gaps.extend(hints.into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
         gaps
     }
 
@@ -106,7 +107,7 @@ impl Hints {
         if let Some(storm) = &cluster.conduct.storm
             && !std::mem::replace(&mut self.has_told_storm, true)
         {
-            gaps.push(Gap::warning(GapKind::Other, storm.with_hint()));
+            gaps.push(Gap::warning(GapKind::Other, cluster.services.describe(|| storm.with_hint())));
         }
         for (found, node) in &cluster.conduct.spin_loops {
             // The attempt before had no preemption, so the user has not seen this warning.
@@ -114,11 +115,11 @@ impl Hints {
                 && !cluster.trace.is_muted()
                 && self.told_loops.insert(found.clone())
             {
-                let mut hint = format!(
+                let mut hint = cluster.services.render(format_args!(
                     "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
                      loop block or sleep",
                     after_comma(place.as_deref())
-                );
+                ));
                 if let Some(obstacle) = &cluster.attempts.obstacle {
                     hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
                 }

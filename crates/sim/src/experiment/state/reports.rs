@@ -122,7 +122,7 @@ pub struct FailureReport<'r> {
     /// The name of the check: one of `verify`, a workload, or a command.
     pub check: &'r str,
     pub kind: FailureKind,
-    /// The message for people: one line, followed by indented evidence.
+    /// The [rendered](Experiment::render) message for people: one line, followed by indented evidence.
     pub text: String,
     /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
     pub frozen: String,
@@ -211,6 +211,11 @@ impl Experiment {
 
 /// Output.
 impl Experiment {
+    /// Renders a message for people, in which nodes have their service names: `render(format_args!("{node} is down"))`.
+    pub fn render(&self, message: impl fmt::Display) -> String {
+        self.settings.services.render(message)
+    }
+
     /// Prints a line on standard output. Control characters are escaped: otherwise a value that a user's own program
     /// sends could forge lines of a transcript.
     pub fn print(&mut self, text: &str) -> Result<(), RunError> {
@@ -248,7 +253,7 @@ impl Experiment {
     /// Warns that the current command is not executed. If it must fail, this counts as its failure instead.
     pub fn refuse(&mut self, warning: &RunWarning) -> Result<(), RunError> {
         self.note_failure();
-        if self.expects_failure() { self.fail_as_expected(&warning.frozen()) } else { self.warn(warning) }
+        if self.expects_failure() { self.fail_as_expected(|| warning.frozen()) } else { self.warn(warning) }
     }
 
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
@@ -262,21 +267,26 @@ impl Experiment {
     /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
     pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
         if let CommandFailure::WritesNotReported(server) = failure {
-            self.cluster.check_host_supervises(*server, &format!("simulate the disk of {server}"))?;
+            self.cluster.check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
         }
         let kind = match failure {
             CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
                 if why.has_different_states() =>
             {
-                FailureKind::Divergence { difference: why.to_string() }
+                FailureKind::Divergence { difference: self.render(why) }
             }
             _ => FailureKind::Command,
         };
-        let (text, frozen) = (failure.to_string(), failure.frozen());
         if self.is_explained_by_early_crash(failure) {
             self.reports.failures_excused_by_crash += 1;
-            return self.fail_as_expected(&frozen);
+            return self.fail_as_expected(|| failure.frozen());
         }
+        if self.expects_failure() {
+            self.node_commands.certificate_error = None;
+            return self.fail_as_expected(|| failure.frozen());
+        }
+        let text = self.render(failure);
+        let frozen = failure.frozen();
         let program = match failure {
             CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
@@ -321,22 +331,18 @@ impl Experiment {
         let FailureReport { check, kind, text, frozen, problems } = report;
         let certificate_error = self.node_commands.certificate_error.take();
         if self.expects_failure() {
-            return self.fail_as_expected(&frozen);
+            return self.fail_as_expected(|| frozen);
         }
-        let text = self.cluster.conduct.sanitizers.explain(&text);
-        let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
         let services = &self.settings.services;
-        // Only the evidence of a command can be a program's output without any mark.
-        let named =
-            |text: &str| if kind == FailureKind::Command { services.in_message(text) } else { services.rename(text) };
-        let text = &(named(&text) + &services.rename(&hints));
-        let shown = problems.iter().take(Problem::MAX_SHOWN);
-        let shown: Vec<_> = shown.map(|problem| Problem { text: named(&problem.text), ..problem.clone() }).collect();
+        let text = services.describe(|| self.cluster.conduct.sanitizers.explain(&text));
+        let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
+        let text = &(text + &hints);
+        let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
         let (check, first) = (check.to_owned(), first.to_owned());
-        let summary = problems.first().and_then(|problem| problem.summary.as_deref()).map(named);
+        let summary = problems.first().and_then(|problem| problem.summary.clone());
         let identifier = identifier_of(&frozen);
         let finding = ScriptFinding {
             check,
@@ -351,7 +357,7 @@ impl Experiment {
             summary,
         };
         self.reports.findings.push(finding);
-        self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: &shown })?;
+        self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
         self.print_origin(line, text, false)?;
         self.print_stacks(text, program == Some(ProgramFailure::NotReady));
         Ok(())
@@ -365,10 +371,10 @@ impl Experiment {
         }
     }
 
-    /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
-    pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
+    /// Notes that the current command failed, as it must. The transcript shows how, so the text must be frozen.
+    pub fn fail_as_expected(&mut self, frozen: impl FnOnce() -> String) -> Result<(), RunError> {
         self.note_failure();
-        for line in self.settings.services.in_message(text).lines() {
+        for line in self.settings.services.in_transcript(frozen).lines() {
             self.transcribe(line)?;
         }
         Ok(())

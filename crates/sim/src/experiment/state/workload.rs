@@ -326,7 +326,8 @@ impl WorkloadRun {
         let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
             self.wrong_count += 1;
             if self.wrong_count <= WRONG_ANSWERS_SHOWN {
-                let text = format!("{} sent an invalid response to {}: {reason}", call.asked(), call.body());
+                let server = cluster.services.name_of(call.asked());
+                let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
                 let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
                 self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
             }

@@ -32,7 +32,7 @@ impl ReadinessSigns {
             return Ok(Self::default());
         }
         let invalid = |port| SystemError {
-            attempt: format!("apply `port={port}` to {node}"),
+            attempt: spec.services.render(format_args!("apply `port={port}` to {node}")),
             source: std::io::Error::other("the result is not a port from 1 to 65535"),
         };
         let member = NodeName { number: spec.services.id_of(node), ..node };
