@@ -1,6 +1,7 @@
 //! Tests of `master test` and `--snapshots`, on scripts and golden files in temporary directories.
 
 mod accepting;
+mod basis;
 mod divergence;
 mod ending;
 pub mod folder;

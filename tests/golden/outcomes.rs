@@ -19,6 +19,7 @@ fn a_script_without_a_golden_is_new_until_it_is_accepted() {
       accept: master test scripts/a/small.txt --accept
       repeat: master test scripts/a/small.txt
 
+    based on: 0 checks held; 0 golden files compared; 1 case run
     1 script: 1 new ([time])
     stderr:
     ");
@@ -29,6 +30,7 @@ fn a_script_without_a_golden_is_new_until_it_is_accepted() {
     accepted  a/small  [time]
               written snapshots/a/small/transcript.txt
 
+    based on: 0 checks held; 0 golden files compared; 1 case run
     1 script: 1 accepted ([time])
     stderr:
     ");
@@ -38,6 +40,7 @@ fn a_script_without_a_golden_is_new_until_it_is_accepted() {
     stdout:
     ok        a/small  [time]
 
+    based on: 0 checks held; 1 golden file compared; 1 case run
     1 script: 1 passed ([time])
     stderr:
     ");
@@ -71,6 +74,7 @@ fn what_differs_is_shown_with_the_commands_that_accept_and_repeat() {
       repeat: master test scripts/a.txt
       show: master show [record]
 
+    based on: 0 checks held; 2 golden files compared; 2 cases run
     2 scripts: 1 passed, 1 differs ([time])
     stderr:
     ");

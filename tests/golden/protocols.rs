@@ -42,6 +42,7 @@ fn each_protocol_is_a_case_with_a_golden_of_its_own() {
     accepted  both/x (gossip)       [time]
               written snapshots/both/x/gossip/transcript.txt
 
+    based on: 0 checks held; 0 golden files compared; 2 cases run
     1 script, 2 cases: 2 accepted ([time])
     stderr:
     ");
@@ -78,6 +79,7 @@ fn what_is_said_of_a_case_names_its_protocol() {
       repeat: master test scripts/x.txt --protocol gossip
       show: master show [record]
 
+    based on: 0 checks held; 2 golden files compared; 2 cases run
     1 script, 2 cases: 1 passed, 1 differs ([time])
     stderr:
     ");

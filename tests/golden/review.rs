@@ -1,9 +1,11 @@
 //! `master test --review`, on a pseudo-terminal.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::folder::{Folder, SMALL};
+use crate::support::files::files_below;
 use crate::support::manual::Page;
 use crate::support::pseudo_terminal::seen::Seen;
 use crate::support::python::search_path;
@@ -67,6 +69,66 @@ fn only_what_was_shown_and_agreed_to_is_written() {
     seen.assert_left(1);
     assert_eq!(folder.names("snapshots"), ["c"]);
     assert!(folder.read("snapshots/c/transcript.txt").contains("joinServer"));
+}
+
+/// Accepts in one directory and reviews in another, which `prepare` has filled alike. Returns the golden files, after
+/// checking that both have the same ones.
+fn accepted_both_ways(prepare: impl Fn() -> Folder, options: &[&str]) -> Vec<PathBuf> {
+    let accepted = prepare();
+    let code = accepted.test(&[options, &["--accept"]].concat()).code;
+    let reviewed = prepare();
+    let mut seen = on_a_terminal(&reviewed, &format!("master test --review {}", options.join(" ")));
+    while seen.wait_for_one_of(&[QUESTION_END, "based on: "]) == QUESTION_END {
+        seen.press("y\r");
+    }
+    seen.assert_left(code);
+    let contents = |folder: &Folder| -> Vec<_> {
+        let with_text = |path: PathBuf| {
+            let text = folder.read(&format!("snapshots/{}", path.display()));
+            (path, text)
+        };
+        files_below(&folder.path().join("snapshots")).into_iter().map(with_text).collect()
+    };
+    assert_eq!(contents(&reviewed), contents(&accepted), "{options:?}");
+    files_below(&accepted.path().join("snapshots")).into_iter().collect()
+}
+
+#[test]
+fn review_and_accept_create_the_same_files() {
+    let scripts = [
+        ("expects.txt", "cluster servers=1\nexpect alive s1\n"),
+        ("snapshot.txt", "cluster servers=1\nsnapshot end\n"),
+        ("prints.txt", SMALL),
+        ("unchecked.txt", "wait 1s\n"),
+        ("matrix.txt", "param n = 1 | 2\ncluster servers=$n\nexpect alive s1\n"),
+        ("protocols.txt", "protocol gossip raft\ncluster servers=1\nsnapshot end\n"),
+    ];
+    for (options, files) in [
+        (&[][..], 11),
+        (&["--golden=transcript"], 11),
+        // Scripts that would check nothing are refused.
+        (&["--golden=printed"], 10),
+        (&["--golden=expectations"], 9),
+    ] {
+        assert_eq!(accepted_both_ways(|| Folder::with(&scripts), options).len(), files, "{options:?}");
+    }
+}
+
+#[test]
+fn review_and_accept_update_the_same_files() {
+    let prepare = || {
+        let script = "cluster servers=1\nsnapshot end\n";
+        let folder = Folder::accepted(&[("deleted.txt", script), ("malformed.txt", script), ("renamed.txt", script)]);
+        fs::remove_file(folder.path().join("snapshots/deleted/transcript.txt")).unwrap();
+        folder.write("snapshots/malformed/transcript.txt", "# with hole\n");
+        folder.write("snapshots/malformed/end.txt", "s1: dead\n");
+        folder.write("scripts/renamed.txt", script.replace("end", "last"));
+        folder.write("scripts/earlier.txt", include_str!("../released/golden/scripts/e520f5e6/leader.txt"));
+        let earlier = include_str!("../released/golden/snapshots/e520f5e6/leader/transcript.txt");
+        folder.write("snapshots/earlier/transcript.txt", earlier);
+        folder
+    };
+    assert_eq!(accepted_both_ways(prepare, &[]).len(), 7);
 }
 
 #[test]

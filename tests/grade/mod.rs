@@ -294,13 +294,34 @@ fn golden_files_decide_where_a_script_has_no_check() {
     );
     desk.write("saves/register.py", include_str!("../../examples/register.py"));
     assert!(golden(&desk.grade(&["saves"])).contains("get.txt checks nothing"));
+    desk.write("goldens/get/transcript.txt", "# expectations only\n");
+    assert!(golden(&desk.grade(&["--snapshots", "goldens", "saves"])).contains("get.txt checks nothing"));
     for (line, points, reason) in [
         ("a:1", "1 of 1", ""),
         ("a:2", "0 of 1", "differs from its golden file at line 2: expected `a:2`, found `a:1`"),
     ] {
         desk.write("goldens/get/transcript.txt", &format!("# printed lines only\n{line}\n"));
         desk.assert_marks(&["--snapshots", "goldens", "--resume"], &[("saves", points, reason)]);
+        let grades: Value = serde_json::from_str(&desk.read("grades/grades.json")).expect("JSON");
+        assert_eq!(grades["submissions"][0]["scripts"][0]["golden_files"], u64::from(reason.is_empty()));
     }
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn golden_files_that_are_not_found_cause_a_warning() {
+    let desk = Desk::with_scripts("");
+    desk.write("scripts/a.txt", "run \"python3 register.py\"\ncluster servers=1\nexpect alive s1\nsnapshot end\n");
+    desk.write("saves/register.py", include_str!("../../examples/register.py"));
+    desk.write("goldens/other/transcript.txt", "");
+    let options = ["--snapshots", "goldens", "--resume", "--deny-warnings", "saves"];
+    let output = golden(&desk.grade(&options));
+    assert!(output.starts_with("exit code: 1") && output.contains("no directory for any script"), "{output}");
+    assert!(output.contains("based on: 1 check held; 0 golden files compared; 1 of 1 run passed\n"), "{output}");
+    desk.write("scripts/b.txt", "run \"python3 register.py\"\ncluster servers=1\n");
+    desk.write("goldens/b/transcript.txt", "# printed lines only\n");
+    let output = golden(&desk.grade(&options));
+    assert!(output.contains("warning: a (saves): the snapshots were not compared"), "{output}");
 }
 
 #[needs(python3, namespaces, ptrace)]

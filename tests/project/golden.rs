@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use splitbrain_core::base::{Verdict, limits};
+use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_sim::cluster::Interruption;
@@ -29,6 +30,7 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     let accept = std::env::var_os("ACCEPT").is_some_and(|value| value == "1");
     let suite = Suite {
         selection: ScriptSelection {
+            is_snapshots_named: true,
             scripts: PathBuf::from(SCRIPTS),
             snapshots: PathBuf::from(SNAPSHOTS),
             paths: Vec::new(),
@@ -43,6 +45,8 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
         seeds: None,
         fails_fast: false,
         mode: if accept { Mode::accept().unwrap_or_else(|in_ci| panic!("{in_ci}")) } else { Mode::Compare },
+        is_reviewed: false,
+        warnings: WarningPolicy::Allow,
         // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
         earlier_rules: EarlierRules::Refused,
         new_goldens: None,

@@ -238,7 +238,9 @@ fn a_trace_without_a_revision_is_replayed_under_the_one_that_matches() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/golden/scripts/08d5ad4/repeated-prepare.txt");
     let record = path("record");
     fs::create_dir(&record).unwrap();
-    let run = master(&["--in-process", "--revision", "0", "--record", &record, script], "");
+    let request = serde_json::json!({"parent": std::process::id(), "revision": Revision::Initial});
+    fs::write(path("record/request.json"), request.to_string()).unwrap();
+    let run = master(&["--in-process", "--for-test", &record, script], "");
     assert_eq!(run.status.code(), Some(0), "{}", golden(&run));
     let trace = fs::read_to_string(path("record/trace.jsonl")).unwrap();
     let replay_with = |revision: &str| {

@@ -16,7 +16,7 @@ fn run(script: &str) -> Outcome {
 /// Returns the trace of a script.
 fn trace_of(script: &str) -> String {
     let record = TempDir::new().unwrap();
-    Run::start(&["--record", record.path().to_str().unwrap()], script).end();
+    Run::start(&["--out", record.path().to_str().unwrap()], script).end();
     fs::read_to_string(record.path().join("trace.jsonl")).unwrap()
 }
 

@@ -227,7 +227,7 @@ stall n0 for 70ms at \"syscall read\" after 100ms
 nodes 1
 workload echo rate=20 time=1s
 ";
-    let output = run(&directory, &["-v", "--record", "run"], script);
+    let output = run(&directory, &["-v", "--out", "run"], script);
     assert!(output.starts_with("exit code: 0") && output.contains("~ n0 thread 1 held for 70 ms"), "{output}");
     let replay = master(&directory, &["replay", "run"]);
     assert!(replay.starts_with("exit code: 0"), "{replay}");

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use splitbrain_sim::experiment::ScriptOutcome;
+use serde_json::{Value, json};
 use test_needs::needs;
 
 use crate::golden::folder::Folder;
@@ -113,15 +113,20 @@ echo '{"src":"s2","dest":"master","body":{"type":"init_ok","in_reply_to":'"${id%
 exec cat > /dev/null
 "#;
     folder.write("server.sh", server);
-    let may_be_retried = |more: &str| {
+    let may_be_retried = |record: &str, more: &str| {
+        folder.write("a.txt", format!("cluster servers=1 protocol=raft\n{more}"));
+        folder.write(
+            &format!("{record}/request.json"),
+            json!({"parent": std::process::id(), "revision": "2"}).to_string(),
+        );
         // `shims` is `auto` on a machine without the supervisor.
-        let arguments = ["--time", "shims", "--outcome", "outcome.json"];
-        let (code, error) = master(&folder, &arguments, &format!("cluster servers=1 protocol=raft\n{more}"));
+        let (code, error) = master(&folder, &["--time", "shims", "--for-test", record, "a.txt"], "");
         assert_eq!(code, 0, "{error}");
-        serde_json::from_str::<ScriptOutcome>(&folder.read("outcome.json")).unwrap().depends_on_revision
+        let report: Value = serde_json::from_str(&folder.read(&format!("{record}/report.json"))).unwrap();
+        report["Executed"]["outcome"]["depends_on_revision"].as_bool().unwrap()
     };
-    assert!(may_be_retried(""));
-    assert!(!may_be_retried("run \"sh server.sh\"\njoinServer s2\nkill s2\n"));
+    assert!(may_be_retried("virtual", ""));
+    assert!(!may_be_retried("real", "run \"sh server.sh\"\njoinServer s2\nkill s2\n"));
 }
 
 #[test]

@@ -230,7 +230,7 @@ pub(super) fn has_network(case: &Case) -> bool {
     })
 }
 
-pub(super) fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
+fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
     let holds = |statement: &Statement| statement.and_nested().any(|statement| is_sought(statement.command));
     statements(case).is_some_and(|statements| statements.iter().any(holds))
 }

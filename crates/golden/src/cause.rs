@@ -58,7 +58,10 @@ fn cause_from_run(outcome: &CaseOutcome) -> Option<RunCause> {
     if outcome.status.is_passed() || is_of_comparison {
         return None;
     }
-    cause_of_run(outcome.run.as_ref(), &outcome.case.script, &outcome.stderr)
+    match &outcome.run {
+        Some(run) => cause_of_run(run, &outcome.case.script),
+        None => outcome.error.clone().map(RunCause::line),
+    }
 }
 
 /// Returns the cause, followed by the standard error of the run without the lines that contain the cause.
@@ -98,11 +101,8 @@ impl RunCause {
 }
 
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
-/// A script that was not executed has an error, which only standard error contains.
-fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
-    let Some(ScriptOutcome { findings, stopped, stop_reason, stop_log, unanswered, gaps, .. }) = run else {
-        return Some(RunCause::line(stderr.lines().find(|line| line.starts_with("error: "))?.to_owned()));
-    };
+fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
+    let ScriptOutcome { findings, stopped, stop_reason, stop_log, unanswered, gaps, .. } = run;
     let of_gap = |gap: &Gap| RunCause {
         lines: vec![gap.in_script(script.display())],
         ..cause_in_evidence(&gap.located(script.display()))
@@ -158,9 +158,17 @@ fn cause_in_words(label: &str, reason: &str, log: &[String], stop: Option<StopRe
 #[cfg(test)]
 mod tests {
     use splitbrain_core::base::NodeName;
-    use splitbrain_sim::experiment::UnansweredOperations;
+    use splitbrain_script::Source;
+    use splitbrain_sim::cluster::{InMemory, Interruption};
+    use splitbrain_sim::experiment::{RunOptions, TABLE, UnansweredOperations, run_script};
 
     use super::*;
+
+    fn passed_run() -> ScriptOutcome {
+        let source = Source::from_bytes("a.txt", "wait 1s\n".into()).unwrap();
+        let script = splitbrain_script::parse(&TABLE, &source).unwrap();
+        run_script(&script, RunOptions::silent(Box::new(InMemory), &Interruption::default()), Vec::new())
+    }
 
     #[test]
     fn the_log_of_a_node_that_died_says_why_in_every_language() {
@@ -195,11 +203,10 @@ mod tests {
             let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
             let reason = format!("s1 died: exit status 1\n  the last lines of its log:{log}\n  while x");
             let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
-            let run =
-                ScriptOutcome { stopped: Some(reason.clone()), stop_reason, stop_log, ..ScriptOutcome::default() };
+            let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, stop_log, ..passed_run() };
             let stderr = format!("warning: a.txt:1: w\nerror: {reason}\n");
             let expected = format!("{cause} (s1 died: exit status 1)");
-            let cause = cause_of_run(Some(&run), Path::new("a.txt"), &stderr).expect("it says why");
+            let cause = cause_of_run(&run, Path::new("a.txt")).expect("it says why");
             assert_eq!(cause.text, expected);
             let told = with_cause_first(&stderr, &cause);
             assert!(
@@ -238,19 +245,18 @@ mod tests {
         let evidence = vec!["state".to_owned()];
         let finding = ScriptFinding { line: 4, text: "f".to_owned(), evidence, ..ScriptFinding::default() };
         let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
-        let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..ScriptOutcome::default() };
+        let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..passed_run() };
         let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };
         let hangs = "s1: it did not end its answer within 5 s\n  the last lines of its log:\n  | ready";
         let stopped =
             ScriptOutcome { stopped: Some(hangs.to_owned()), stop_log: vec!["ready".to_owned()], ..failed.clone() };
         for (run, expected) in [
-            (Some(stopped), Some("error: s1: it did not end its answer within 5 s")),
-            (Some(failed), Some("a.txt:4: f")),
-            (Some(unanswered), Some("unanswered: 1 operation got no response; it is at a.txt:2")),
-            (Some(ScriptOutcome::default()), None),
-            (None, Some("error: unknown command")),
+            (stopped, Some("error: s1: it did not end its answer within 5 s")),
+            (failed, Some("a.txt:4: f")),
+            (unanswered, Some("unanswered: 1 operation got no response; it is at a.txt:2")),
+            (passed_run(), None),
         ] {
-            let cause = cause_of_run(run.as_ref(), Path::new("a.txt"), "warning: w\nerror: unknown command\n");
+            let cause = cause_of_run(&run, Path::new("a.txt"));
             assert_eq!(cause.map(|cause| cause.text).as_deref(), expected);
         }
     }

@@ -11,13 +11,16 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use splitbrain_core::base::{Shard, SystemError, ToolError};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
 use crate::case::{Case, ScriptCases, is_script, may_be_script};
+use crate::difference::visible;
 use crate::folder::entries;
 use crate::matrix::narrow;
 use crate::outside::{is_golden_directory, outside_case};
+use crate::skipping::SkipComment;
 
 /// Which scripts to run.
 pub struct ScriptSelection {
@@ -25,6 +28,8 @@ pub struct ScriptSelection {
     pub scripts: PathBuf,
     /// The directory that contains all golden files.
     pub snapshots: PathBuf,
+    /// Whether the user has named `snapshots`, and so expects golden files in it.
+    pub is_snapshots_named: bool,
     /// The scripts and directories of scripts that were named. If empty, all scripts are selected.
     pub paths: Vec<PathBuf>,
     /// Selects only scripts whose path contains one of these texts. If empty, all paths match.
@@ -37,6 +42,13 @@ pub struct ScriptSelection {
     pub shard: Option<Shard>,
 }
 
+impl ScriptSelection {
+    /// Returns whether the user has named a directory of golden files that does not exist.
+    pub(super) fn lacks_named_snapshots(&self) -> bool {
+        self.is_snapshots_named && !self.snapshots.exists()
+    }
+}
+
 /// The selected scripts.
 pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
@@ -47,6 +59,10 @@ pub(super) struct FoundScripts {
     pub(super) goldens: Option<BTreeSet<PathBuf>>,
     /// Scripts that are not run, because of their extensions.
     pub(super) left_out: Vec<PathBuf>,
+    /// The scripts, selected or not, that have a transcript for at least one of their cases.
+    pub(super) accepted_scripts: BTreeSet<PathBuf>,
+    /// Warnings about parts of the selection that select nothing.
+    pub(super) gaps: Vec<Gap>,
 }
 
 /// Finds the selected scripts.
@@ -55,7 +71,7 @@ pub(super) struct FoundScripts {
 /// A path is absent or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
-    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, shard } = selection;
+    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, shard, .. } = selection;
     let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots)?;
     // The scripts directory need not exist then.
     let is_all_outside = named.is_empty() && !outside.is_empty();
@@ -97,11 +113,31 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
         return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
+    let mut gaps = unmatched_filters(filters, &selected);
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
+    // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
+    if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of(&case.script), SkipComment::Reason(_))) {
+        gaps.push(Gap::warning(GapKind::NoEvidence, "the cases of all shards are skipped, so nothing is tested"));
+    }
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
-    Ok(FoundScripts { cases, goldens, left_out: if reports_strays { left_out } else { Vec::new() } })
+    let left_out = if reports_strays { left_out } else { Vec::new() };
+    let accepted = script_cases.iter().filter(|script| script.has_golden());
+    let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
+    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, gaps })
+}
+
+/// Returns a warning for each filter that matches none of the selected scripts.
+fn unmatched_filters(filters: &[String], selected: &[&ScriptCases]) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    for filter in filters {
+        if !selected.iter().any(|script| matches_filters(&script.base, std::slice::from_ref(filter))) {
+            let message = format!("--filter: no script has `{}` in its path; correct or remove it", visible(filter));
+            gaps.push(Gap::warning(GapKind::NoEffect, message));
+        }
+    }
+    gaps
 }
 
 /// The paths on the command line.

@@ -15,23 +15,30 @@
 //! 4. No run outlives the runner, interrupted or not.
 //! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
 //!    protocols passes with a notice, unless [`EarlierRules`] refuses that.
+//! 6. A case passes only with a valid report of a run that passed. If no check held in that run and no golden file was
+//!    compared, the case has a warning. Every report states the [`Basis`] of its verdict.
 //!
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
 //! hundredths of a second.
 
 mod accepting;
+mod basis;
 mod case;
+mod case_output;
 mod case_runner;
 mod cause;
+mod command_lines;
 mod comparison;
 mod difference;
 mod discovery;
 mod divergence;
 mod earlier_rules;
 mod evidence;
+mod exchange;
 mod folder;
 mod header;
 mod holes;
+mod judge;
 mod listing;
 mod matrix;
 mod message_count;
@@ -49,13 +56,14 @@ mod time_shift;
 mod variation;
 mod wall_time;
 
+pub use basis::Basis;
 pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
 pub use discovery::ScriptSelection;
 pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
+pub use exchange::{RunReporter, RunRequest};
 pub use header::GoldenKind;
 pub use listing::list;
-pub use message_count::SentTypes;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
 pub use report::{
@@ -63,5 +71,7 @@ pub use report::{
 };
 pub use review::Review;
 pub use run::Suite;
-pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
+pub use snapshots::{
+    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output, unused_snapshots,
+};
 pub use suite::test;

@@ -17,13 +17,11 @@ pub(super) type TypeCounts = BTreeMap<String, u64>;
 
 /// Counts the messages of a run by type. Clones share the counts.
 #[derive(Clone, Debug, Default)]
-pub struct SentTypes(Rc<RefCell<TypeCounts>>);
+pub(super) struct SentTypes(Rc<RefCell<TypeCounts>>);
 
 impl SentTypes {
-    /// Returns the counts as a JSON object.
-    #[must_use]
-    pub fn to_json(&self) -> String {
-        serde_json::to_string(&*self.0.borrow()).expect("types are texts")
+    pub(super) fn counts(&self) -> TypeCounts {
+        self.0.borrow().clone()
     }
 }
 

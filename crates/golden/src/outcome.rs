@@ -1,7 +1,8 @@
 //! The outcome of a case.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
 use splitbrain_core::base::{Verdict, counted};
@@ -9,6 +10,7 @@ use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
 use splitbrain_sim::experiment::{ScriptOutcome, UnansweredOperations};
 
+use crate::basis::{Basis, Pass};
 use crate::case::{Case, TRANSCRIPT};
 use crate::difference::TextDiff;
 use crate::evidence::RunEvidence;
@@ -20,9 +22,9 @@ use crate::wall_time::WallTime;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CaseStatus {
     /// The output of the run matches its golden files.
-    Passed,
+    Passed(Pass),
     /// Golden files were written.
-    Accepted,
+    Accepted(Pass),
     /// The script asks not to be run. The case has neither passed nor failed.
     Skipped,
     /// The script has no golden files yet.
@@ -39,7 +41,7 @@ pub enum CaseStatus {
     Undecided,
     /// The script has an error.
     Mistake,
-    /// A file or process of the machine failed, or the run ended with an unknown exit code.
+    /// A file or process of the machine failed, or the run left no valid report.
     Environment,
 }
 
@@ -48,8 +50,8 @@ impl CaseStatus {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::Passed => "passed",
-            Self::Accepted => "accepted",
+            Self::Passed(_) => "passed",
+            Self::Accepted(_) => "accepted",
             Self::Skipped => "skipped",
             Self::New => "new",
             Self::Differs => "differs",
@@ -72,7 +74,7 @@ impl CaseStatus {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
-            Self::Passed | Self::Accepted | Self::Skipped => Verdict::Passed,
+            Self::Passed(_) | Self::Accepted(_) | Self::Skipped => Verdict::Passed,
             Self::New | Self::Differs | Self::NotDeterministic | Self::Failed => Verdict::Failed,
             Self::NodeFault => Verdict::NodeFault,
             Self::Undecided => Verdict::Undecided,
@@ -84,7 +86,7 @@ impl CaseStatus {
     /// Returns whether the case counts as passed.
     #[must_use]
     pub fn is_passed(self) -> bool {
-        matches!(self, Self::Passed | Self::Accepted)
+        matches!(self, Self::Passed(_) | Self::Accepted(_))
     }
 
     /// Returns whether the case keeps the suite from passing.
@@ -96,19 +98,6 @@ impl CaseStatus {
     pub(super) fn needs_evidence(self) -> bool {
         self.is_failure() && !matches!(self, Self::New | Self::Mistake)
     }
-
-    /// Returns the status that follows from the end of a run, before any comparison. An unknown exit code is no finding
-    /// about the script.
-    pub(super) fn of_end(end: ExitStatus) -> Self {
-        match end.code().and_then(Verdict::of_exit_code) {
-            Some(Verdict::Passed) => Self::Passed,
-            Some(Verdict::Failed) => Self::Failed,
-            Some(Verdict::NodeFault) => Self::NodeFault,
-            Some(Verdict::Undecided) => Self::Undecided,
-            Some(Verdict::Mistake) => Self::Mistake,
-            Some(Verdict::Environment | Verdict::Interrupted) | None => Self::Environment,
-        }
-    }
 }
 
 /// The most warnings of one case in a report for people.
@@ -116,6 +105,12 @@ pub(super) const WARNINGS_SHOWN: usize = 10;
 
 /// The prefix of the line on standard error that counts the operations which were unexpectedly not answered.
 pub const UNANSWERED: &str = "unanswered: ";
+
+/// Why a case or a suite without any other failure does not pass.
+pub(super) const DENIED_WARNINGS: &str = "there are warnings, and --deny-warnings is set";
+
+/// What reports say about a case that passed by its checks and snapshots alone.
+pub(super) const NO_TRANSCRIPT: &str = "no transcript was compared";
 
 /// The outcome of a case.
 #[derive(Clone)]
@@ -130,6 +125,10 @@ pub struct CaseOutcome {
     pub wall: WallTime,
     /// What part of the run was compared.
     pub golden: GoldenKind,
+    /// The checks of the runs with all seeds, and the golden files that were compared.
+    pub basis: Basis,
+    /// With how many seeds of `--seeds` the script was run.
+    pub extra_seeds: u64,
     /// The findings about files, in the order in which the files were compared.
     pub findings: Vec<Finding>,
     /// The standard error of the run. Empty if the run passed.
@@ -138,6 +137,8 @@ pub struct CaseOutcome {
     pub evidence: RunEvidence,
     /// The verdict and the findings of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
+    /// The first line of the error that kept the script from being executed.
+    pub error: Option<String>,
     /// One line about a case that passes only under an earlier revision of the protocols, whose nodes have moved the
     /// user's files, or whose repeated runs differ in what is not compared.
     pub notice: Option<String>,
@@ -149,15 +150,52 @@ pub struct CaseOutcome {
     pub debug: Option<String>,
     /// The reason, if the case was skipped.
     pub skipped: Option<String>,
-    /// The output of the run, while it waits for a review.
-    pub(super) proposed: Option<GoldenFiles>,
+    /// What accepting the case would write. Only set if golden files may be written.
+    pub(super) proposal: Option<Proposal>,
+}
+
+/// Output that may become the golden files of a case.
+#[derive(Clone)]
+pub(super) struct Proposal {
+    pub(super) files: GoldenFiles,
+    /// The case passes once the files are written.
+    pub(super) pass: Pass,
 }
 
 impl CaseOutcome {
+    /// Creates an outcome that has only a status, and the command that repeats the run.
+    pub(super) fn new(case: &Case, status: CaseStatus, repeat: String) -> Self {
+        Self {
+            case: case.clone(),
+            status,
+            end: None,
+            wall: WallTime::default(),
+            golden: GoldenKind::default(),
+            basis: Basis::default(),
+            extra_seeds: 0,
+            findings: Vec::new(),
+            stderr: String::new(),
+            evidence: RunEvidence::default(),
+            run: None,
+            error: None,
+            notice: None,
+            accept: None,
+            repeat,
+            debug: None,
+            skipped: None,
+            proposal: None,
+        }
+    }
+
+    /// Returns whether the case passed, although neither its transcript nor its printed lines were compared.
+    pub(super) fn passed_without_transcript(&self) -> bool {
+        matches!(self.status, CaseStatus::Passed(_)) && self.golden == GoldenKind::Expectations
+    }
+
     /// Returns the findings in the order for people: changed snapshots say what went wrong, and the transcript how.
     pub(super) fn findings_state_first(&self) -> Vec<&Finding> {
         let mut findings: Vec<_> = self.findings.iter().collect();
-        findings.sort_by_key(|one| matches!(one.what, FindingKind::Differs(_)) && one.path.ends_with(TRANSCRIPT));
+        findings.sort_by_key(|one| one.is_difference() && one.path.ends_with(TRANSCRIPT));
         findings
     }
 
@@ -178,10 +216,6 @@ impl CaseOutcome {
         lines
     }
 
-    pub(super) fn add_notice(&mut self, text: &str) {
-        self.notice = Some(self.notice.take().map_or_else(|| text.to_owned(), |earlier| format!("{earlier}; {text}")));
-    }
-
     /// Returns the operations that were unexpectedly not answered, if there are any.
     #[must_use]
     pub fn unanswered(&self) -> Option<&UnansweredOperations> {
@@ -190,12 +224,11 @@ impl CaseOutcome {
 }
 
 /// The content of golden files by file name. `None` if a file is too long to be kept.
-pub(super) type GoldenFiles = BTreeMap<String, Option<Vec<u8>>>;
+pub(super) type GoldenFiles = BTreeMap<String, Option<String>>;
 
 /// Returns the output as text, or the reason why it cannot be a golden file.
-pub(super) fn text(bytes: &Option<Vec<u8>>) -> Result<&str, &'static str> {
-    let bytes = bytes.as_ref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")?;
-    std::str::from_utf8(bytes).map_err(|_| "the output of the run is not valid UTF-8, which a golden file requires")
+pub(super) fn text(content: &Option<String>) -> Result<&str, &'static str> {
+    content.as_deref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")
 }
 
 /// A finding about a golden file or a script.
@@ -205,6 +238,22 @@ pub struct Finding {
     pub path: PathBuf,
     /// What was found.
     pub what: FindingKind,
+}
+
+impl Finding {
+    pub(super) fn problem(path: &Path, words: impl Display) -> Self {
+        Self { path: path.to_owned(), what: FindingKind::Problem(words.to_string()) }
+    }
+
+    /// Returns whether the golden file exists, and has other content than the output.
+    pub(super) fn is_difference(&self) -> bool {
+        matches!(self.what, FindingKind::Differs(_))
+    }
+
+    /// Returns whether only the user can correct the file.
+    pub(super) fn must_be_edited(&self) -> bool {
+        matches!(&self.what, FindingKind::Fault(fault) if fault.must_be_edited())
+    }
 }
 
 /// What was found about a file.

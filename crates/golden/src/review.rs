@@ -1,6 +1,6 @@
 //! Shows each case whose golden files would change, and asks whether to accept it: `master test --review`.
 //!
-//! What is written is the output that was shown: the script does not run again. Only cases that `--accept` would accept
+//! What is written is the output that was shown: the script does not run again. Exactly the cases that `--accept` would change
 //! are offered, and only `y` writes anything.
 
 use std::io::{self, IsTerminal as _};
@@ -14,7 +14,7 @@ use splitbrain_core::trace::Sink;
 use splitbrain_host::children::ChildProcesses;
 use splitbrain_sim::cluster::Interruption;
 
-use crate::accepting::write_goldens;
+use crate::accepting::accept;
 use crate::difference::{TextDiff, escaped, lines};
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, Finding, FindingKind, GoldenFiles, text};
@@ -55,9 +55,9 @@ impl Review {
         processes: &ChildProcesses,
         interruption: &Interruption,
     ) -> Result<(), SystemError> {
-        let Some(files) = outcome.proposed.take() else { return Ok(()) };
+        let Some(proposal) = outcome.proposal.take() else { return Ok(()) };
         erase_progress();
-        self.out.line(format_args!("\n{}", self.report.problem(&with_new_files(outcome, &files))))?;
+        self.out.line(format_args!("\n{}", self.report.problem(&with_new_files(outcome, &proposal.files))))?;
         for line in outcome.warnings().iter().chain(&outcome.notice) {
             self.out.line(format_args!("  {line}"))?;
         }
@@ -66,7 +66,7 @@ impl Review {
             match self.ask(&question, interruption)?.as_deref() {
                 Some("y" | "yes") => break,
                 Some("n" | "no") => return Ok(()),
-                Some("v" | "view") => self.view(&outcome.findings, &files)?,
+                Some("v" | "view") => self.view(&outcome.findings, &proposal.files)?,
                 Some("q" | "quit") | None => {
                     self.has_quit = true;
                     return Ok(());
@@ -74,9 +74,7 @@ impl Review {
                 Some(_) => {}
             }
         }
-        outcome.accept = None;
-        let findings = std::mem::take(&mut outcome.findings);
-        write_goldens(outcome, &findings, &files, processes)
+        accept(outcome, &proposal, processes)
     }
 
     /// Prints the output for each file that would change, without the limits of a diff.

@@ -1,56 +1,32 @@
-//! Runs a script as a child process: `master run --transcript SCRIPT`, which accepts its snapshots into a temporary
-//! directory.
+//! Runs a script as a child process, `master run --for-test`, and reads its report.
+//!
+//! A run has passed only if its report and its exit code both say so. A report that is missing, malformed or at odds
+//! with the exit code is a failure of the environment.
 //!
 //! Deliberately missing: a limit of wall time. A run has its own (`--wall-limit`, `base::limits`).
 
-use std::fs;
-use std::io::ErrorKind;
+use std::io;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
-use serde::de::DeserializeOwned;
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::wire::control::Revision;
-use splitbrain_host::capture::{Capture, STDOUT_LIMIT};
-use splitbrain_host::children::ChildProcesses;
+use splitbrain_host::capture::Capture;
+use splitbrain_host::children::{ChildProcesses, end_in_words};
 use splitbrain_host::diagnostic_log;
 use splitbrain_host::temporary::TemporaryDirectory;
-use splitbrain_sim::experiment::ScriptOutcome;
 
-use crate::case::{Case, TRANSCRIPT};
+use crate::case::Case;
 use crate::discovery::ScriptSelection;
 use crate::earlier_rules::EarlierRules;
-use crate::folder::golden_files;
+use crate::exchange::{ExecutedRun, RunReport, RunRequest};
 use crate::header::GoldenKind;
-use crate::message_count::TypeCounts;
 use crate::mode::{CI_VARIABLES, Mode};
-use crate::outcome::GoldenFiles;
+use crate::outcome::{CaseOutcome, CaseStatus, Finding};
 use crate::wall_time::{WallTime, now};
-
-/// The files that a run writes beside its snapshots, each named as its option of `master run`.
-const PRINTED: &str = "printed";
-const OUTCOME: &str = "outcome";
-const SENT: &str = "sent";
-
-/// The result of a run.
-pub(super) struct RunResult {
-    pub(super) end: ExitStatus,
-    /// The transcript and the snapshots, by file name.
-    pub(super) files: GoldenFiles,
-    /// What the commands of the script printed. `None` if that is too long to be kept.
-    pub(super) printed: Option<Vec<u8>>,
-    /// The verdict and the findings of the run. `None` if the script was not executed, because it has an error.
-    pub(super) outcome: Option<ScriptOutcome>,
-    /// How many messages of each type the run has sent. `None` if the script was not executed.
-    pub(super) sent: Option<TypeCounts>,
-    /// The standard error of the run.
-    pub(super) stderr: Capture,
-    /// The directory with the record of the run.
-    pub(super) record: TemporaryDirectory,
-    pub(super) wall_time: WallTime,
-}
 
 /// The scripts to test, and how.
 pub struct Suite {
@@ -68,6 +44,10 @@ pub struct Suite {
     pub fails_fast: bool,
     /// Whether golden files are compared or written.
     pub mode: Mode,
+    /// Whether the user is asked about each case that `--accept` would change.
+    pub is_reviewed: bool,
+    /// Whether a case or a suite with warnings can pass.
+    pub warnings: WarningPolicy,
     /// Whether golden files of earlier releases pass.
     pub earlier_rules: EarlierRules,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
@@ -78,6 +58,13 @@ pub struct Suite {
     pub step_limit_seconds: u64,
 }
 
+impl Suite {
+    /// Returns whether golden files may be written, with or without a review.
+    pub(super) fn may_write(&self) -> bool {
+        self.is_reviewed || self.mode != Mode::Compare
+    }
+}
+
 /// Starts runs of scripts, and waits for their ends.
 pub(super) struct RunStarter<'a> {
     pub(super) suite: &'a Suite,
@@ -85,7 +72,7 @@ pub(super) struct RunStarter<'a> {
 }
 
 impl RunStarter<'_> {
-    /// Runs a script to its end. Its files are written below `temporary`, and only its record stays there.
+    /// Runs a script to its end. Its record is written below `temporary`.
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
@@ -96,43 +83,26 @@ impl RunStarter<'_> {
         seed: Option<u64>,
         temporary: &Path,
     ) -> Result<RunResult, SystemError> {
-        let new_folder = || {
-            let attempt = || format!("create a directory for a run in {}", temporary.display());
-            TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))
-        };
-        let (output, record) = (new_folder()?, new_folder()?);
-        let output = output.path();
+        let attempt = || format!("create a directory for a run in {}", temporary.display());
+        let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
+        RunRequest { parent: std::process::id().cast_signed(), revision }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
-        let (end, transcript, stderr) =
-            self.processes.run_to_end(self.command(case, revision, seed, output, record.path()), &name)?;
-        let mut files = read_files(output)?;
-        files.insert(TRANSCRIPT.to_owned(), transcript.whole());
-        let printed = read_printed(&output.join(PRINTED))?;
-        let (outcome, sent) = (read_json(&output.join(OUTCOME)), read_json(&output.join(SENT)));
-        Ok(RunResult { end, files, printed, outcome, sent, stderr, record, wall_time: start.elapsed() })
+        let (end, _, stderr) = self.processes.run_to_end(self.command(case, seed, record.path()), &name)?;
+        let report = confirmed(RunReport::take(record.path()), end);
+        Ok(RunResult { end, report, stderr, record, wall_time: start.elapsed() })
     }
 
-    fn command(&self, case: &Case, revision: Revision, seed: Option<u64>, output: &Path, record: &Path) -> Command {
+    fn command(&self, case: &Case, seed: Option<u64>, record: &Path) -> Command {
         let mut command = Command::new(&self.suite.program);
         diagnostic_log::pass_to(&mut command);
-        // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
-        // directory.
-        command.args(["run", "--transcript", "--accept", "--snapshots"]).arg(output);
-        for name in [PRINTED, OUTCOME, SENT] {
-            command.arg(format!("--{name}")).arg(output.join(name));
-        }
-        command.arg("--record").arg(record);
-        command.arg("--parent").arg(std::process::id().to_string());
+        command.args(["run", "--transcript", "--for-test"]).arg(record);
         command.args(&self.suite.run_options);
         command.args(case.set_options());
         command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
-        if revision != Revision::Latest {
-            command.args(["--revision", revision.name()]);
-        }
         command.args(seed.map(|seed| format!("--seed={seed}")));
         command.arg("--").arg(&case.script);
-        // `master run --accept` refuses to accept in CI. Accepting into a temporary directory is harmless.
+        // Golden files are written outside CI, so programs must not behave differently in it.
         for name in CI_VARIABLES {
             command.env_remove(name);
         }
@@ -140,26 +110,105 @@ impl RunStarter<'_> {
     }
 }
 
-/// Reads a file of a run. Returns `None` if there is none: a script with an error is not executed.
-fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_slice(&fs::read(path).ok()?).ok()
+/// The result of a run.
+pub(super) struct RunResult {
+    pub(super) end: ExitStatus,
+    report: Result<RunReport, ReportError>,
+    stderr: Capture,
+    /// The directory with the record of the run.
+    pub(super) record: TemporaryDirectory,
+    pub(super) wall_time: WallTime,
 }
 
-fn read_printed(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
-    match fs::File::open(path) {
-        Ok(file) => Ok(Capture::of(file, STDOUT_LIMIT).whole()),
-        // A script with an error is not executed, so that it has printed nothing.
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Some(Vec::new())),
-        Err(error) => Err(SystemError::while_trying(|| format!("read {}", path.display()))(error)),
+impl RunResult {
+    /// Returns the results of a run that passed, or else the status of its case.
+    pub(super) fn passed(&self) -> Result<&ExecutedRun, CaseStatus> {
+        let verdict = self.report.as_ref().map_or(Verdict::Environment, RunReport::verdict);
+        match verdict {
+            Verdict::Passed => self.executed().ok_or(CaseStatus::Environment),
+            Verdict::Failed => Err(CaseStatus::Failed),
+            Verdict::NodeFault => Err(CaseStatus::NodeFault),
+            Verdict::Undecided => Err(CaseStatus::Undecided),
+            Verdict::Mistake => Err(CaseStatus::Mistake),
+            Verdict::Environment | Verdict::Interrupted => Err(CaseStatus::Environment),
+        }
+    }
+
+    /// Returns the results of the script, if it was executed.
+    pub(super) fn executed(&self) -> Option<&ExecutedRun> {
+        match &self.report {
+            Ok(RunReport::Executed(run)) => Some(run),
+            Ok(RunReport::Invalid { .. } | RunReport::SystemFailure { .. }) | Err(_) => None,
+        }
+    }
+
+    /// Adds what the run says about its failure to an outcome.
+    pub(super) fn explain(&self, outcome: &mut CaseOutcome) {
+        outcome.stderr = self.stderr.text();
+        match &self.report {
+            Ok(RunReport::Executed(run)) => outcome.debug.clone_from(&run.debug_command),
+            Ok(RunReport::Invalid { headline } | RunReport::SystemFailure { headline }) => {
+                outcome.error = Some(headline.clone());
+            }
+            Err(error) => outcome.findings.push(Finding::problem(&outcome.case.script, error)),
+        }
     }
 }
 
-/// Reads the snapshots that a run has written to a directory.
-fn read_files(folder: &Path) -> Result<GoldenFiles, SystemError> {
-    let attempt = || format!("read the snapshots in {}", folder.display());
-    let read = |name: String| match fs::read(folder.join(&name)) {
-        Ok(text) => Ok((name, Some(text))),
-        Err(error) => Err(SystemError::while_trying(attempt)(error)),
-    };
-    golden_files(folder)?.into_iter().map(read).collect()
+/// Why a run has no report that can be trusted.
+#[derive(Debug, thiserror::Error)]
+enum ReportError {
+    #[error("the run {}", end_in_words(*.0))]
+    Killed(ExitStatus),
+    #[error("the run {}, which is a bug in splitbrain", end_in_words(*.0))]
+    UnknownExitCode(ExitStatus),
+    #[error("the run {}, but its report could not be read: {cause}", end_in_words(*end))]
+    Unreadable { end: ExitStatus, cause: io::Error },
+    #[error("the run {}, but its report has the verdict `{}`", end_in_words(*end), reported.name())]
+    Contradicted { end: ExitStatus, reported: Verdict },
+}
+
+/// Returns the report of a run if the exit code agrees with it.
+fn confirmed(report: io::Result<RunReport>, end: ExitStatus) -> Result<RunReport, ReportError> {
+    let code = end.code().ok_or(ReportError::Killed(end))?;
+    let verdict = Verdict::of_exit_code(code).ok_or(ReportError::UnknownExitCode(end))?;
+    let report = report.map_err(|cause| ReportError::Unreadable { end, cause })?;
+    if report.verdict() != verdict {
+        return Err(ReportError::Contradicted { end, reported: report.verdict() });
+    }
+    Ok(report)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::process::ExitStatusExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_run_without_a_matching_report_does_not_pass() {
+        let exit = |code: i32| ExitStatus::from_raw(code << 8);
+        let invalid = r#"{"Invalid":{"headline":"error: x"}}"#;
+        let unreadable = "the run exited with code 0, but its report could not be read: ";
+        for (report, end, message) in [
+            (None, exit(0), unreadable),
+            (Some(""), exit(0), unreadable),
+            (Some(r#"{"Executed":{"verdict":"Passed""#), exit(0), unreadable),
+            (Some(r#"{"Executed":{"verdict":"Passed"}}"#), exit(0), unreadable),
+            (Some(invalid), exit(0), "the run exited with code 0, but its report has the verdict `mistake`"),
+            (Some(invalid), exit(101), "the run exited with code 101, which is a bug in splitbrain"),
+            (Some(invalid), ExitStatus::from_raw(9), "the run was killed by signal 9"),
+        ] {
+            let record = TemporaryDirectory::new().unwrap();
+            if let Some(report) = report {
+                fs::write(record.path().join("report.json"), report).unwrap();
+            }
+            let report = confirmed(RunReport::take(record.path()), end);
+            let error = report.as_ref().unwrap_err().to_string();
+            assert!(error.starts_with(message), "{error}");
+            let run = RunResult { end, report, stderr: Capture::default(), record, wall_time: WallTime::default() };
+            assert_eq!(run.passed().err(), Some(CaseStatus::Environment));
+        }
+    }
 }

@@ -81,30 +81,73 @@ pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec
     Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
 }
 
-/// Compares a run with the golden files in `folder`, as far as there are any. Returns the first difference in one line.
-/// The run is given by its transcript, what it has printed, and its snapshots.
+/// The output of a run that has passed.
+pub struct RunOutput<'a> {
+    /// What `master -v` prints.
+    pub transcript: &'a str,
+    /// What `master` prints without `-v`.
+    pub printed: &'a str,
+    /// The snapshots that the run has taken.
+    pub snapshots: &'a TakenSnapshots,
+    /// The names of all snapshots in the script, taken or not.
+    pub snapshot_names: &'a [&'a str],
+}
+
+/// The result of [`compare_run`].
+pub enum GoldenComparison {
+    /// All golden files match.
+    Matches {
+        /// How many files were compared with output.
+        files: u64,
+    },
+    /// The first difference, in one line.
+    Differs(String),
+}
+
+/// Compares a run with the golden files in `folder`. Only the transcript may be absent.
 ///
 /// # Errors
 /// If a golden file cannot be read, or is malformed.
-pub fn first_difference_from(
-    folder: &Path,
-    transcript: &str,
-    printed: &str,
-    snapshots: &TakenSnapshots,
-) -> Result<Option<String>, SystemError> {
+pub fn compare_run(folder: &Path, run: &RunOutput<'_>) -> Result<GoldenComparison, SystemError> {
+    let mut files = run.snapshots.in_order().len() as u64;
     let path = folder.join(TRANSCRIPT);
-    let of_output = read(&path)?.and_then(|golden| match comparison::kind_of(&golden) {
-        GoldenKind::Transcript => comparison::compare(Some(&golden), transcript),
-        GoldenKind::Printed => comparison::compare(Some(&golden), printed),
-        GoldenKind::Expectations => None,
-    });
-    let of_snapshots = compare_snapshots(snapshots, folder)?
-        .into_iter()
-        .map(|one| (format!("the snapshot `{}`", one.name), one.path, one.what));
-    let mut mismatches = of_output.map(|what| ("the output".to_owned(), path, what)).into_iter().chain(of_snapshots);
-    let Some((name, path, what)) = mismatches.next() else { return Ok(None) };
+    if let Some(golden) = read(&path)? {
+        let output = match comparison::kind_of(&golden) {
+            GoldenKind::Transcript => Some(run.transcript),
+            GoldenKind::Printed => Some(run.printed),
+            GoldenKind::Expectations => None,
+        };
+        if let Some(what) = output.and_then(|output| comparison::compare(Some(&golden), output)) {
+            return difference_of("the output", &path, &what);
+        }
+        files += u64::from(output.is_some());
+    }
+    if let Some(SnapshotMismatch { name, path, what, .. }) = compare_snapshots(run.snapshots, folder)?.first() {
+        return difference_of(&format!("the snapshot `{name}`"), path, what);
+    }
+    let taken = run.snapshots.texts();
+    for name in run.snapshot_names.iter().filter(|name| !taken.contains_key(**name)) {
+        if read(&folder.join(file_name(name)))?.is_some() {
+            let reason = format!("the run never took the snapshot `{name}`, which has a golden file");
+            return Ok(GoldenComparison::Differs(reason));
+        }
+    }
+    Ok(GoldenComparison::Matches { files })
+}
+
+/// Returns whether `folder` has a golden file for the transcript or the printed lines of a run.
+///
+/// # Errors
+/// If that file exists and cannot be read.
+pub fn compares_output(folder: &Path) -> Result<bool, SystemError> {
+    let golden = read(&folder.join(TRANSCRIPT))?;
+    Ok(golden.is_some_and(|golden| comparison::kind_of(&golden) != GoldenKind::Expectations))
+}
+
+/// Describes a difference. Any other finding is a fault of the golden file, and not of the run.
+fn difference_of(subject: &str, path: &Path, what: &FindingKind) -> Result<GoldenComparison, SystemError> {
     match what.difference().and_then(first_difference) {
-        Some(difference) => Ok(Some(format!("{name} differs from its golden file at {difference}"))),
+        Some(first) => Ok(GoldenComparison::Differs(format!("{subject} differs from its golden file at {first}"))),
         None => Err(SystemError {
             attempt: format!("compare with {}", path.display()),
             source: std::io::Error::other(what.sentence()),
@@ -112,7 +155,7 @@ pub fn first_difference_from(
     }
 }
 
-fn file_name(name: &str) -> String {
+pub(super) fn file_name(name: &str) -> String {
     format!("{name}.{GOLDEN_ENDING}")
 }
 
@@ -181,6 +224,17 @@ mod tests {
             .map(message)
             .map(|text| text.replace(&path, "DIR"))
             .collect()
+    }
+
+    #[test]
+    fn a_snapshot_that_was_not_taken_does_not_escape_its_golden_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let taken = snapshots(["s1: x\n", "s1: y\n"]);
+        accept_snapshots(&taken, folder.path()).unwrap();
+        let run = RunOutput { transcript: "", printed: "", snapshots: &taken, snapshot_names: &["a", "b", "c"] };
+        assert!(matches!(compare_run(folder.path(), &run), Ok(GoldenComparison::Matches { files: 2 })));
+        fs::write(folder.path().join("c.txt"), "s1: z\n").unwrap();
+        assert!(matches!(compare_run(folder.path(), &run), Ok(GoldenComparison::Differs(_))));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
 use splitbrain_host::children::{ChildProcesses, ShutdownStage};
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
@@ -16,11 +17,13 @@ use splitbrain_process::Removal;
 use splitbrain_record::KeptRecords;
 use splitbrain_sim::cluster::Interruption;
 
+use crate::basis::Basis;
 use crate::case::Case;
 use crate::case_runner::{CaseRunner, Progress};
-use crate::discovery::discover;
+use crate::difference::visible;
+use crate::discovery::{FoundScripts, discover};
 use crate::folder::unreferenced;
-use crate::outcome::CaseStatus;
+use crate::outcome::{CaseOutcome, CaseStatus};
 use crate::report::Reporters;
 use crate::review::Review;
 use crate::run::{RunStarter, Suite};
@@ -28,7 +31,6 @@ use crate::run_page::PageDrawer;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
 /// The totals of a suite.
-#[derive(Default)]
 pub struct Summary {
     /// The number of selected scripts.
     pub scripts: usize,
@@ -36,6 +38,16 @@ pub struct Summary {
     pub cases: usize,
     /// How many cases ended with each status.
     pub counts: BTreeMap<CaseStatus, usize>,
+    /// What the cases have examined.
+    pub basis: Basis,
+    /// How many runs had a seed of `--seeds`.
+    pub extra_seeds: u64,
+    /// How many cases passed although no transcript was compared.
+    pub without_transcript: usize,
+    /// The warnings that concern no single case.
+    pub gaps: Vec<Gap>,
+    /// Whether these warnings fail the suite.
+    warnings: WarningPolicy,
     /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
     pub unreferenced: Vec<PathBuf>,
     /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
@@ -50,6 +62,43 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// Creates the totals of a suite in which no case has finished.
+    fn new(suite: &Suite, found: &FoundScripts) -> Self {
+        let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
+        Self {
+            scripts: scripts.len(),
+            cases: found.cases.len(),
+            counts: BTreeMap::new(),
+            basis: Basis::default(),
+            extra_seeds: 0,
+            without_transcript: 0,
+            gaps: found.gaps.clone(),
+            warnings: suite.warnings,
+            unreferenced: Vec::new(),
+            left_out: found.left_out.clone(),
+            wall: WallTime::default(),
+            is_interrupted: false,
+            is_shard: suite.selection.shard.is_some(),
+        }
+    }
+
+    fn add(&mut self, outcome: &CaseOutcome) {
+        *self.counts.entry(outcome.status).or_default() += 1;
+        self.basis.add(&outcome.basis);
+        self.extra_seeds += outcome.extra_seeds;
+        self.without_transcript += usize::from(outcome.passed_without_transcript());
+    }
+
+    /// Returns how many cases were run to a result.
+    pub(super) fn cases_run(&self) -> usize {
+        self.counts.values().sum::<usize>() - self.skipped()
+    }
+
+    /// Returns whether the warnings that concern no single case fail the suite.
+    pub(super) fn has_denied_warnings(&self) -> bool {
+        verdict_with(Verdict::Passed, &self.gaps, self.warnings) != Verdict::Passed
+    }
+
     pub(super) fn skipped(&self) -> usize {
         self.counts.get(&CaseStatus::Skipped).copied().unwrap_or(0)
     }
@@ -65,7 +114,8 @@ impl Summary {
             return Verdict::Undecided;
         }
         let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
-        self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max)
+        let worst = self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max);
+        verdict_with(worst, &self.gaps, self.warnings)
     }
 }
 
@@ -80,19 +130,17 @@ pub fn test(
     review: Option<Review>,
 ) -> Result<Verdict, ToolError> {
     let found = discover(&suite.selection)?;
+    let mut summary = Summary::new(suite, &found);
+    summary.gaps.extend(unused_snapshots_option(suite, &found));
     let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
     let temporary = temporary.map_err(SystemError::while_trying(|| {
-        format!("create a directory for snapshots in {}", std::env::temp_dir().display())
+        format!("create a directory for the runs in {}", std::env::temp_dir().display())
     }))?;
     let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
     let kept = KeptRecords::open()?;
     let start = now();
     reports.begin(&found.cases)?;
     let starter = RunStarter { suite, processes: ChildProcesses::default() };
-    let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
-    let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
-    summary.is_shard = suite.selection.shard.is_some();
-    let is_reviewed = review.is_some();
     let pages = reports.need_pages().then(PageDrawer::default);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
@@ -101,7 +149,7 @@ pub fn test(
             temporary: temporary.path(),
             kept: kept.as_ref(),
             pages: pages.as_ref(),
-            is_reviewed,
+            accepted_scripts: &found.accepted_scripts,
             worker,
         };
         while !starter.processes.is_shutting_down()
@@ -124,10 +172,25 @@ pub fn test(
     } else if let Some(goldens) = &found.goldens {
         summary.unreferenced = unreferenced(&suite.selection.scripts, &suite.selection.snapshots, goldens)?;
     }
-    summary.left_out = found.left_out;
     summary.wall = start.elapsed();
     reports.end(&summary)?;
     Ok(summary.verdict())
+}
+
+/// Returns a warning if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with
+/// checks pass without a transcript, so they would not notice a wrong directory.
+fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
+    let selection = &suite.selection;
+    if !selection.is_snapshots_named || suite.may_write() || !found.accepted_scripts.is_empty() {
+        return None;
+    }
+    let problem =
+        if selection.lacks_named_snapshots() { "no such directory" } else { "no script has a transcript there" };
+    let message = format!(
+        "--snapshots {}: {problem}; correct the path, or create the golden files with --accept",
+        visible(&selection.snapshots.display().to_string())
+    );
+    Some(Gap::warning(GapKind::NoEvidence, message))
 }
 
 /// Reports outcomes in the order of the cases, whatever order they finish in.
@@ -169,7 +232,7 @@ fn report_in_order(
                 has_stopped = review.has_quit();
             }
             has_stopped |= suite.fails_fast && outcome.status.is_failure();
-            *summary.counts.entry(outcome.status).or_default() += 1;
+            summary.add(&outcome);
             reports.each(|report| report.outcome(&outcome))?;
         }
         match terminated {

@@ -34,9 +34,9 @@ pub(super) fn variations(
             (Some(one), Some(other)) if one == other => None,
             (Some(one), Some(other)) => match (text(one), text(other)) {
                 (Ok(one), Ok(other)) => variation(read(&path)?.as_deref(), one, other),
-                (Err(_), _) | (_, Err(_)) => Some(RunVariation::Words(
-                    "their output cannot be shown because it is too large or not valid UTF-8".to_owned(),
-                )),
+                (Err(_), _) | (_, Err(_)) => {
+                    Some(RunVariation::Words("their output cannot be shown because it is too large".to_owned()))
+                }
             },
             (None, _) | (_, None) => Some(RunVariation::Words("only one of them takes this snapshot".to_owned())),
         };

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
-use splitbrain_golden::{TRANSCRIPT, is_script};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_golden::{compares_output, is_script};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
 use splitbrain_sim::experiment::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
@@ -27,6 +28,8 @@ pub struct GradedScript {
     pub text: String,
     /// The directory of its golden files, if it has any.
     pub golden: Option<PathBuf>,
+    /// A warning if the script seems to lack its golden files.
+    pub gap: Option<Gap>,
     /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
 }
@@ -72,7 +75,14 @@ pub fn read_scripts(
         }
         result => result,
     };
-    paths.iter().map(read).collect()
+    let mut scripts: Vec<_> = paths.iter().map(read).collect::<Result<_, _>>()?;
+    if goldens.is_some() && scripts.iter().all(|script| script.golden.is_none()) {
+        let message = "--snapshots has no directory for any script, so no golden file was compared; correct the path";
+        for script in &mut scripts {
+            script.gap = Some(Gap::warning(GapKind::NoEvidence, message));
+        }
+    }
+    Ok(scripts)
 }
 
 fn includes(path: &Path, other: &Path) -> bool {
@@ -116,10 +126,12 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let statements = || script.statements.iter().flat_map(Statement::and_nested);
     // A snapshot checks something only with a golden file.
     let is_snapshot = |statement: &Statement| statement.action.facts().snapshot_name.is_some();
-    let is_compared = |golden: &PathBuf| golden.join(TRANSCRIPT).exists() || statements().any(is_snapshot);
-    if !statements().any(|statement| statement.command.is_check && !is_snapshot(statement))
-        && !golden.as_ref().is_some_and(is_compared)
-    {
+    let has_snapshots = statements().any(is_snapshot);
+    let is_compared = match &golden {
+        Some(golden) => has_snapshots || compares_output(golden)?,
+        None => false,
+    };
+    if !is_compared && !statements().any(|statement| statement.command.is_check && !is_snapshot(statement)) {
         return usage_error(format!(
             "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
         ));
@@ -128,7 +140,10 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
     let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
     let programs = programs.collect();
-    Ok(GradedScript { name, points, text, golden, programs })
+    let lacks_goldens = has_snapshots && goldens.is_some() && golden.is_none();
+    let message = "the snapshots were not compared, because --snapshots has no directory for this script";
+    let gap = lacks_goldens.then(|| Gap::warning(GapKind::NoEvidence, message));
+    Ok(GradedScript { name, points, text, golden, gap, programs })
 }
 
 /// Parses a script in lines, and checks it against its servers.

@@ -11,6 +11,7 @@ use std::{env, fs};
 use splitbrain_container::{SYSTEM_FOLDERS, node_command};
 use splitbrain_core::base::{SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
+use splitbrain_golden::Basis;
 use splitbrain_host::children::{ChildProcesses, ShutdownStage, end_in_words};
 use splitbrain_host::diagnostic_log;
 use splitbrain_host::features::HostFeature;
@@ -228,12 +229,17 @@ impl Grading<'_> {
         let scripts = self.course.scripts.iter().enumerate().map(|(position, script)| {
             let result = |seed: u64| &grades[&RunId { submission: index, script: position, seed }];
             let seeds = || self.course.seeds.iter().copied();
+            let mut basis = Basis::default();
+            for seed in seeds() {
+                basis.add(&result(seed).basis);
+            }
             ScriptMarks {
                 name: script.name.clone(),
                 points: script.points,
                 runs: seeds().map(|seed| (seed, result(seed).grade.clone())).collect(),
                 services: seeds().flat_map(|seed| result(seed).services.clone()).collect(),
-                gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).collect(),
+                gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).chain(script.gap.clone()).collect(),
+                basis,
             }
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };

@@ -24,14 +24,14 @@ use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::first_difference_from;
+use splitbrain_golden::{Basis, GoldenComparison, RunOutput, compare_run};
 use splitbrain_host::children::end_in_words;
 use splitbrain_host::temporary::full_file_system;
 use splitbrain_logs::exception_in_file;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
 use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script,
+    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, run_script, snapshot_names,
 };
 
 use crate::assignment::{GradedScript, parse};
@@ -145,13 +145,13 @@ impl Job {
             Task::Run { script, seed, results, evidence } => {
                 let boxes = Rc::new(Boxes::new(rules, submission, folder));
                 let Some(run) = GradedRun::execute(script, *seed, boxes, &self.scratch)? else { return Ok(None) };
-                let mut grade = run.grade()?;
-                if let RunGrade::Failed { evidence: saved, reason } = &mut grade {
+                let mut result = run.result()?;
+                if let RunGrade::Failed { evidence: saved, reason } = &mut result.grade {
                     let attempt = || format!("write to {}", evidence.display());
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
                 }
-                Ok(Some(RunResult { grade, gaps: run.gaps(), services: run.outcome.tested_services }))
+                Ok(Some(result))
             }
         }
     }
@@ -234,6 +234,7 @@ fn beginning_of(path: &Path) -> String {
 /// A run that is over.
 struct GradedRun<'j> {
     script: &'j GradedScript,
+    parsed: Script,
     boxes: Rc<Boxes>,
     outcome: ScriptOutcome,
     /// The transcript, with warnings and findings, and what commands have printed.
@@ -289,27 +290,54 @@ impl<'j> GradedRun<'j> {
         if script.golden.is_some() {
             outcome.note_golden_file();
         }
-        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, monitor, trace };
+        let run = Self { script, parsed, boxes, outcome, transcript, printed, errors, snapshots, monitor, trace };
         Ok(if interruption.happened() { None } else { Some(run) })
     }
 
-    fn grade(&self) -> Result<RunGrade, SystemError> {
+    fn result(&self) -> Result<RunResult, SystemError> {
+        let without_points = |grade| RunResult {
+            grade,
+            services: self.outcome.tested_services.clone(),
+            gaps: self.gaps(),
+            basis: Basis::default(),
+        };
+        if let Some(grade) = self.failure()? {
+            return Ok(without_points(grade));
+        }
+        let golden_files = match self.compare()? {
+            GoldenComparison::Matches { files } => files,
+            GoldenComparison::Differs(difference) => return Ok(without_points(failed(&difference))),
+        };
+        let basis = Basis { checks: self.outcome.checks.clone(), golden_files };
+        let mut gaps = self.gaps();
+        gaps.extend(basis.gap());
+        Ok(RunResult { grade: RunGrade::Passed, services: self.outcome.tested_services.clone(), gaps, basis })
+    }
+
+    fn compare(&self) -> Result<GoldenComparison, SystemError> {
+        let Some(golden) = &self.script.golden else { return Ok(GoldenComparison::Matches { files: 0 }) };
+        let output = RunOutput {
+            transcript: &self.transcript.text(),
+            printed: &self.printed.text(),
+            snapshots: &self.snapshots,
+            snapshot_names: &snapshot_names(&self.parsed.statements),
+        };
+        compare_run(golden, &output)
+    }
+
+    /// Returns the grade of a run that did not pass, whatever its golden files say.
+    fn failure(&self) -> Result<Option<RunGrade>, SystemError> {
         let sent_too_much = self.monitor.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
         if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
             let subject = self.subject_of(&report);
-            return Ok(grade_of_report(report, &subject, &self.boxes.rules.limits));
+            return Ok(Some(grade_of_report(report, &subject, &self.boxes.rules.limits)));
         }
         match self.outcome.verdict {
-            Verdict::Passed => {
-                let Some(golden) = &self.script.golden else { return Ok(RunGrade::Passed) };
-                let difference =
-                    first_difference_from(golden, &self.transcript.text(), &self.printed.text(), &self.snapshots)?;
-                Ok(difference.map_or(RunGrade::Passed, |difference| failed(&difference)))
-            }
+            Verdict::Passed => Ok(None),
             Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
                 let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());
-                Ok(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) })
+                Ok(Some(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) }))
             }
             Verdict::Failed | Verdict::NodeFault | Verdict::Undecided => {
                 let exception = |(name, folder): (String, PathBuf)| {
@@ -319,7 +347,7 @@ impl<'j> GradedRun<'j> {
                 let exited_client = self.monitor.exited_clients.borrow().first().copied();
                 let ends = ProgramEnds { exceptions, exited_client };
                 let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &ends));
-                Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
+                Ok(Some(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason })))
             }
         }
     }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{NodeName, counted, decimal};
 use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
+use splitbrain_golden::Basis;
 
 /// The names of the script and of the page in the evidence of a run that has failed.
 pub(super) const SCRIPT_FILE: &str = "script.txt";
@@ -44,6 +45,8 @@ pub struct ScriptMarks {
     pub services: BTreeSet<NodeName>,
     /// The [gaps](RunResult::gaps) of all runs.
     pub gaps: BTreeSet<Gap>,
+    /// What the runs that passed have examined.
+    pub basis: Basis,
 }
 
 /// The grade of a run, and what the teacher should know besides.
@@ -57,11 +60,13 @@ pub(super) struct RunResult {
     /// What a run without a failure could not test.
     #[serde(default)]
     pub gaps: Vec<Gap>,
+    /// What the points rest on. Empty unless the run passed: how far a run gets before a limit depends on the machine.
+    pub basis: Basis,
 }
 
 impl From<RunGrade> for RunResult {
     fn from(grade: RunGrade) -> Self {
-        Self { grade, services: BTreeSet::new(), gaps: Vec::new() }
+        Self { grade, services: BTreeSet::new(), gaps: Vec::new(), basis: Basis::default() }
     }
 }
 
@@ -105,6 +110,20 @@ impl fmt::Display for Points {
 }
 
 impl Gradebook {
+    /// Returns what all points rest on: `based on: 12 checks held; 0 golden files compared; 6 of 8 runs passed`.
+    #[must_use]
+    pub fn basis_line(&self) -> String {
+        let mut basis = Basis::default();
+        let mut passed = 0;
+        let mut runs = 0;
+        for script in self.submissions.iter().flat_map(|marks| &marks.scripts) {
+            basis.add(&script.basis);
+            passed += script.passed();
+            runs += script.runs.len() as u64;
+        }
+        format!("based on: {basis}; {passed} of {} passed", counted(runs, "run"))
+    }
+
     /// Returns the gaps of all submissions.
     pub fn gaps(&self) -> impl Iterator<Item = &Gap> {
         self.submissions.iter().flat_map(|marks| &marks.scripts).flat_map(|script| &script.gaps)
@@ -136,6 +155,11 @@ impl Gradebook {
 }
 
 impl ScriptMarks {
+    /// Returns what the points rest on, or `None` if no run passed.
+    pub(super) fn basis_line(&self) -> Option<String> {
+        (self.passed() > 0).then(|| format!("based on: {}", self.basis))
+    }
+
     /// Returns a line for each warning.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.gaps.iter().filter(|gap| !gap.is_undecided()).map(|gap| format!("warning: {gap}"))
@@ -189,6 +213,7 @@ mod tests {
             runs,
             services: BTreeSet::new(),
             gaps: BTreeSet::new(),
+            basis: Basis::default(),
         };
         let mut marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
         assert_eq!(

@@ -53,6 +53,7 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
         tell(format_args!("interrupted after {done} of {}; use --resume to continue", counted(all, "run")));
         return Ok(Verdict::Interrupted);
     };
+    tell(book.basis_line());
     tell(format_args!("written: {}", arguments.out.join("index.html").display()));
     let using_services = book.submissions.iter().filter(|marks| marks.has_used_service()).count() as u64;
     if using_services > 0 {

@@ -12,15 +12,16 @@ use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
-use splitbrain_golden::{Mode, SentTypes, UNANSWERED};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::{Interruption, RunError};
 use splitbrain_sim::experiment::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
-    parse_checked, run_script_in_revision,
+    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
+    run_script_in_revision,
 };
 
 use crate::answers::broken_promise;
@@ -35,7 +36,28 @@ use crate::snapshots::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
 pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
-    let mode = mode(arguments.accept)?;
+    let Some(directory) = &arguments.for_test else { return run_source(arguments, None) };
+    let reporter = RunReporter::open(directory)?;
+    let result = run_source(arguments, Some(&reporter));
+    if let Err(error) = &result
+        && let Err(failure) = reporter.report_error(error)
+    {
+        explain(failure);
+    }
+    result
+}
+
+/// What was asked of a run.
+#[derive(Clone, Copy)]
+struct Invocation<'a> {
+    arguments: &'a RunArguments,
+    mode: Mode,
+    /// Set if `master test` has started the run.
+    reporter: Option<&'a RunReporter>,
+}
+
+fn run_source(arguments: &RunArguments, reporter: Option<&RunReporter>) -> Result<Verdict, ToolError> {
+    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter };
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         let for_scripts = [
             ("--wall-limit", arguments.limits.run.is_some()),
@@ -45,7 +67,7 @@ pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
             return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
         }
-        return recorded(arguments, mode, RunSource::Prompt, None, &|recording| {
+        return recorded(invocation, RunSource::Prompt, None, &|recording| {
             let (verdict, gaps) = prompt(
                 options(arguments, recording),
                 recording.observers(arguments.packets)?,
@@ -61,7 +83,7 @@ pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
     let (source, bytes) =
         read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters.set)?;
     let is_repeatable = can_be_read_again(arguments.script.as_deref());
-    run_parsed(arguments, mode, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
+    run_parsed(invocation, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
 
 /// Runs a script that was generated, and is in no file. `after_run` is called with the directory of the nodes after the run.
@@ -71,18 +93,19 @@ pub fn run_written(
     bytes: &[u8],
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, ToolError> {
-    run_parsed(arguments, Mode::Compare, source, bytes, RunSource::Written, after_run)
+    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None };
+    run_parsed(invocation, source, bytes, RunSource::Written, after_run)
 }
 
 /// Parses a script, checks it against the options, and runs it.
 fn run_parsed(
-    arguments: &RunArguments,
-    mode: Mode,
+    invocation: Invocation<'_>,
     source: &Source,
     bytes: &[u8],
     mut kind: RunSource,
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, ToolError> {
+    let Invocation { arguments, reporter, .. } = invocation;
     let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
     let own_program = own_program(&script.statements);
     if arguments.in_process
@@ -97,7 +120,7 @@ fn run_parsed(
     if let RunSource::Script { is_repeatable } = &mut kind {
         *is_repeatable &= own_program.is_none();
     }
-    recorded(arguments, mode, kind, Some(&script), &|recording| {
+    recorded(invocation, kind, Some(&script), &|recording| {
         // The saved script must repeat the run without included files and without --set.
         let expanded = script.is_expanded.then(|| script.canonical());
         recording.record.script().bytes(expanded.as_ref().map_or(bytes, String::as_bytes))?;
@@ -107,19 +130,13 @@ fn run_parsed(
         if options.form == OutputForm::Transcript {
             options.out = transcript_sink(&options.out);
         }
-        let (mut observers, sent) = (recording.observers(arguments.packets)?, SentTypes::default());
-        observers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
-        let mut outcome = run_script_in_revision(&script, options, observers, arguments.revision.unwrap_or_default());
+        let mut observers = recording.observers(arguments.packets)?;
+        observers.extend(reporter.into_iter().flat_map(RunReporter::observers));
+        let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
+        let mut outcome = run_script_in_revision(&script, options, observers, revision);
         after_run(&recording.record.nodes())?;
         let verdict = judge_answers(recording, &mut outcome, arguments.strict)?;
         recording.outcome.set(Some(outcome.clone()));
-        if let Some(path) = &arguments.sent {
-            create(path)?.bytes(sent.to_json().as_bytes())?;
-        }
-        if let Some(path) = &arguments.outcome {
-            let json = serde_json::to_string(&outcome).expect("an outcome has text keys only");
-            create(path)?.bytes(json.as_bytes())?;
-        }
         let verdict = judge_unanswered(&outcome, arguments.strict).max(verdict);
         Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
     })
@@ -195,8 +212,6 @@ struct Recording {
     pcap: Option<Sink>,
     /// Counts the connections of programs (`--connections`).
     connections: Option<ConnectionCounts>,
-    /// The file for the output of commands, which `master test` compares.
-    printed: Option<Sink>,
     snapshots: TakenSnapshots,
     /// Set after the run of a script.
     outcome: Cell<Option<ScriptOutcome>>,
@@ -210,8 +225,6 @@ impl Recording {
         let mut observers = self.record.readers()?;
         observers.push(Box::new(self.snapshots.clone()));
         observers.push(Box::<MemoryWatch>::default());
-        let printed = self.printed.clone().map(|file| PlainOutput::new(file, SnapshotOutput::Separate));
-        observers.extend(printed.map(|printed| Box::new(printed) as Box<dyn Observer>));
         if let Some(file) = &self.pcap {
             observers.push(Box::new(PacketCapture::new(file.clone())?));
         }
@@ -228,24 +241,27 @@ impl Recording {
 
 /// Runs `run` with a record. The record ends when all processes of the run have ended, because they write to it.
 fn recorded(
-    arguments: &RunArguments,
-    mode: Mode,
+    invocation: Invocation<'_>,
     source: RunSource,
     script: Option<&Script>,
     run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
 ) -> Result<Verdict, ToolError> {
-    if let Some(parent) = arguments.parent {
-        follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master test`".to_owned()))?;
+    let Invocation { arguments, mode, reporter } = invocation;
+    if let Some(reporter) = reporter {
+        let attempt = || "watch the parent `master test`".to_owned();
+        follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
     }
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
-    let record = RunRecord::begin(&destination(arguments, source))?;
+    let record = RunRecord::begin(&destination(invocation, source))?;
     let removal = record.temporary().map(|folder| remove_at_exit(folder, &interruption));
     let recording = Recording {
-        out: standard_output(source)?,
+        out: match reporter {
+            Some(reporter) => reporter.transcript(),
+            None => standard_output(source)?,
+        },
         hash: arguments.trace_hash.then(TraceHash::default),
-        printed: arguments.printed.as_deref().map(create).transpose()?,
         pcap: arguments.pcap.as_deref().map(create_capture).transpose()?,
         connections: arguments.connections.then(ConnectionCounts::default),
         snapshots: TakenSnapshots::default(),
@@ -253,13 +269,23 @@ fn recorded(
         record,
         interruption,
     };
-    let verdict = run(&recording).unwrap_or_else(explain);
+    let result = run(&recording);
     let Recording { snapshots, outcome, interruption, .. } = &recording;
     let outcome = outcome.take();
     let is_debuggable = outcome.as_ref().is_some_and(|outcome| outcome.is_debuggable);
     // A limit of real time does not repeat, so a debugger has to stop at the virtual time.
     let has_timed_out = matches!(interruption.early_end(), Some(RunError::Limit(_)));
     let at = has_timed_out.then(|| Span(interruption.waits().position().now.0));
+    let debug_command = |record: Option<&Path>| match script {
+        Some(script) if is_debuggable => debug_line(arguments, script, record, at),
+        Some(_) | None => None,
+    };
+    if let Some(reporter) = reporter {
+        // This ends all processes of the run.
+        drop((removal, orphans));
+        return report(reporter, recording.record, result, outcome, debug_command(None));
+    }
+    let verdict = result.unwrap_or_else(explain);
     let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
@@ -278,10 +304,7 @@ fn recorded(
     let evidence = if recording.out.is_closed() { Verdict::Passed } else { verdict };
     let kept = recording.record.conclude(evidence);
     let directory = if let Ok(Some(record)) = &kept { Some(record.path.as_path()) } else { arguments.out.as_deref() };
-    if is_debuggable
-        && is_worth_repeating
-        && let Some(line) = script.and_then(|script| debug_line(arguments, script, directory, at))
-    {
+    if is_worth_repeating && let Some(line) = debug_command(directory) {
         tell(format_args!("debug: {line}"));
     }
     match kept {
@@ -298,6 +321,23 @@ fn recorded(
     Ok(verdict)
 }
 
+/// Completes the record, and reports to `master test`, which compares the output and suggests commands itself.
+fn report(
+    reporter: &RunReporter,
+    record: RunRecord,
+    result: Result<Verdict, SystemError>,
+    outcome: Option<ScriptOutcome>,
+    debug_command: Option<String>,
+) -> Result<Verdict, ToolError> {
+    if let Err(failure) = record.conclude(*result.as_ref().unwrap_or(&Verdict::Environment)) {
+        tell(format_args!("warning: {failure}"));
+    }
+    let verdict = result?;
+    let outcome = outcome.ok_or_else(|| ToolError::usage("--for-test cannot be used at the interactive prompt"))?;
+    reporter.report_execution(verdict, outcome, debug_command)?;
+    Ok(verdict)
+}
+
 fn tell_of_stacks(record: Option<&Path>) {
     if let Some(command) = record.and_then(stacks_command) {
         tell(format_args!("stacks: {command}"));
@@ -310,12 +350,13 @@ fn create(path: &Path) -> Result<Sink, SystemError> {
 }
 
 /// Returns the place for the record of a run.
-fn destination(arguments: &RunArguments, source: RunSource) -> RecordDestination {
+fn destination(invocation: Invocation<'_>, source: RunSource) -> RecordDestination {
+    let Invocation { arguments, reporter, .. } = invocation;
     let is_repeatable = source == RunSource::Script { is_repeatable: true };
-    match (&arguments.out, &arguments.record) {
+    match (&arguments.out, reporter) {
         (Some(folder), _) if arguments.force => RecordDestination::Replaced(folder.clone()),
         (Some(folder), _) => RecordDestination::Absent(folder.clone()),
-        (None, Some(folder)) => RecordDestination::OfRunner { folder: folder.clone(), is_repeatable },
+        (None, Some(reporter)) => RecordDestination::OfRunner { folder: reporter.directory.clone(), is_repeatable },
         (None, None) => RecordDestination::Temporary { is_repeatable },
     }
 }
@@ -323,11 +364,12 @@ fn destination(arguments: &RunArguments, source: RunSource) -> RecordDestination
 fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
     let interruption = recording.interruption.clone();
     let nodes = recording.record.nodes();
+    let compares_snapshots = arguments.snapshots.is_some() || arguments.for_test.is_some();
     RunOptions {
         seed: arguments.seed,
         protocol: chosen_protocol(arguments),
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
-        snapshots: if arguments.snapshots.is_some() { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
+        snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
         spawner: spawner(arguments.in_process, || {
             processes(nodes, &arguments.limits, &interruption).with_time(arguments.time).saving_stacks()

@@ -41,10 +41,7 @@ impl FinishedRun<'_> {
     }
 
     fn accept(&self, directory: &Path) -> Result<(), SystemError> {
-        // `master test` collects snapshots in a temporary directory, and compares those of a failed run too.
-        let is_collected =
-            self.arguments.outcome.is_some() && matches!(self.verdict, Verdict::Failed | Verdict::Undecided);
-        if self.verdict != Verdict::Passed && !is_collected {
+        if self.verdict != Verdict::Passed {
             tell("accepted: no golden files were written, because the run did not pass");
         } else if self.snapshots.in_order().is_empty() {
             tell("accepted: no golden files were written, because the run took no snapshot");

@@ -11,7 +11,7 @@ use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
-    Reporters, Review, ScriptSelection, Suite, WorkflowReporter,
+    Reporters, Review, SNAPSHOTS, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain_host::platform::platform;
 use splitbrain_host::whole_file::make_folder_of;
@@ -60,7 +60,8 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     Suite {
         selection: ScriptSelection {
             scripts: arguments.scripts.clone(),
-            snapshots: arguments.snapshots.clone(),
+            snapshots: arguments.snapshots.clone().unwrap_or_else(|| SNAPSHOTS.into()),
+            is_snapshots_named: arguments.snapshots.is_some(),
             paths: arguments.paths.clone(),
             filters: arguments.filter.clone(),
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
@@ -73,6 +74,8 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         seeds: arguments.seeds.map(|(first, last)| first..=last),
         fails_fast: arguments.fail_fast,
         mode,
+        is_reviewed: arguments.review,
+        warnings: arguments.warnings.policy(),
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
         step_limit_seconds: arguments.limits.step,

@@ -11,7 +11,7 @@ use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 use crate::difference::{DiffSide, visible_text};
 use crate::divergence::Section;
 use crate::evidence::LabelledCommand;
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, NO_TRANSCRIPT, UNANSWERED};
 use crate::suite::Summary;
 
 /// How many lines of standard error are shown, from its beginning and from its end.
@@ -101,6 +101,7 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
         (Verdict::Passed, _) if skipped > 0 => format!("✓ {} of {cases} passed, {skipped} skipped", finished - skipped),
         (Verdict::Undecided, 0) => format!("✗ {cases} skipped, so nothing was tested"),
         (Verdict::Passed, _) => format!("✓ {cases} passed"),
+        (_, 0) if summary.unreferenced.is_empty() => format!("✗ Failed: {DENIED_WARNINGS}"),
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),
         (_, _) => format!("✗ {failed} of {cases} did not pass"),
     };
@@ -129,15 +130,34 @@ pub(super) fn totals(summary: &Summary) -> String {
     format!("{}{cases}: {}", counted(*scripts as u64, "script"), parts.join(", "))
 }
 
+/// Returns what the verdict of a suite rests on: `based on: 5 checks held; 3 golden files compared; 2 cases run`.
+pub(super) fn basis(summary: &Summary) -> String {
+    let mut line = format!("based on: {}; {}", summary.basis, counted(summary.cases_run() as u64, "case"));
+    if summary.extra_seeds > 0 {
+        line += &format!(" and {}", counted(summary.extra_seeds, "extra seed"));
+    }
+    line += " run";
+    if summary.without_transcript > 0 {
+        line += &format!("; {NO_TRANSCRIPT} in {}", counted(summary.without_transcript as u64, "case"));
+    }
+    line
+}
+
+/// Returns a line for each warning that concerns no single case.
+pub(super) fn suite_warnings(summary: &Summary) -> Vec<String> {
+    summary.gaps.iter().map(|gap| format!("{}: {gap}", gap.label())).collect()
+}
+
 fn unreferenced_count(summary: &Summary) -> String {
     format!("{} that no script produces", counted(summary.unreferenced.len() as u64, "golden file"))
 }
 
 /// Returns the first warnings of a suite with their heading, or `None` if there are none.
-pub(super) fn warning_list(warnings: &[String]) -> Option<(&'static str, Vec<String>)> {
+pub(super) fn warning_list(summary: &Summary, of_cases: &[String]) -> Option<(&'static str, Vec<String>)> {
     const MAX_LINES: usize = 200;
-    let mut lines = warnings[..warnings.len().min(MAX_LINES)].to_vec();
-    if warnings.len() > MAX_LINES {
+    let mut lines = suite_warnings(summary);
+    lines.extend(of_cases.iter().take(MAX_LINES).cloned());
+    if of_cases.len() > MAX_LINES {
         lines.push("… see the output of `master test` for the rest".to_owned());
     }
     (!lines.is_empty()).then_some(("warnings", lines))

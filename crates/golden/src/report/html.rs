@@ -19,8 +19,8 @@ use crate::cause::cause;
 use crate::difference::{DiffSide, visible};
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::folder::{entries, remove};
-use crate::outcome::{CaseOutcome, UNANSWERED};
-use crate::report::description::{Detail, commands, details, headline, stray_files, totals, warning_list};
+use crate::outcome::{CaseOutcome, NO_TRANSCRIPT, UNANSWERED};
+use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
 use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
 
@@ -81,13 +81,14 @@ impl HtmlReporter {
     fn body(&self, summary: &Summary, headline: &str) -> String {
         let tone = if summary.verdict() == Verdict::Passed { "good" } else { "loss" };
         let mut body = format!("<main>\n<h1 class=\"{tone}\">{headline}</h1>\n<p>{}</p>\n", totals(summary));
+        body.push_str(&format!("<p class=\"faint\">{}</p>\n", escaped(&basis(summary))));
         body.extend(self.omissions().map(|omission| format!("<p class=\"faint\">Omitted: {omission}.</p>\n")));
         // A single failure needs no table of contents.
         if self.failed.len() > 1 || self.without_details > 0 {
             body.push_str(&list(&self.failed));
         }
         body.push_str(&self.sections);
-        for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
+        for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
             body.push_str(&format!("<section>\n<h2>{heading}</h2>\n{}</section>\n", output(&lines)));
         }
         let unfinished = &self.unfinished[self.passed.len() + self.skipped.len() + self.failed.len()..];
@@ -136,10 +137,13 @@ impl Reporter for HtmlReporter {
         if !outcome.status.is_passed() {
             return self.add_failure(outcome);
         }
-        let unanswered = outcome.unanswered().map(|unanswered| format!(" ({UNANSWERED}{unanswered})"));
-        let notice = outcome.notice.as_ref().map(|notice| format!(" ({notice})")).unwrap_or_default();
-        let name = escaped(&format!("{}{}{notice}", outcome.case.name, unanswered.unwrap_or_default()));
-        self.passed.push(item("good", &format!("✓ {}", outcome.status.words()), &name));
+        let mut name = outcome.case.name.clone();
+        name.extend(outcome.unanswered().map(|unanswered| format!(" ({UNANSWERED}{unanswered})")));
+        name.extend(outcome.notice.as_ref().map(|notice| format!(" ({notice})")));
+        if outcome.passed_without_transcript() {
+            name += &format!(" ({NO_TRANSCRIPT})");
+        }
+        self.passed.push(item("good", &format!("✓ {}", outcome.status.words()), &escaped(&name)));
         Ok(())
     }
 

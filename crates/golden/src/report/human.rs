@@ -12,10 +12,11 @@ use crate::case::Case;
 use crate::difference::DiffSide;
 use crate::header::GoldenKind;
 use crate::message_count::in_words;
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::Reporter;
 use crate::report::description::{
-    Detail, LEFT_OUT, UNREFERENCED, commands, details, left_out_scripts, totals, unreferenced_goldens,
+    Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, left_out_scripts, suite_warnings, totals,
+    unreferenced_goldens,
 };
 use crate::suite::Summary;
 use crate::wall_time::in_seconds;
@@ -116,13 +117,17 @@ impl Reporter for HumanReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
-        let word = if *status == CaseStatus::Passed { "ok".to_owned() } else { status.words() };
+        let has_passed = matches!(status, CaseStatus::Passed(_));
+        let word = if has_passed { "ok".to_owned() } else { status.words() };
         let rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
         self.case_line(style_of(*status), &word, case, &rest)?;
         // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
-        let is_hidden = *status == CaseStatus::Passed && *golden != GoldenKind::Transcript;
+        let is_hidden = has_passed && *golden != GoldenKind::Transcript;
         if is_hidden && let Some(unanswered) = outcome.unanswered() {
             self.out.line(format_args!("{:STATUS_WIDTH$} {UNANSWERED}{unanswered}", ""))?;
+        }
+        if outcome.passed_without_transcript() {
+            self.out.line(format_args!("{:STATUS_WIDTH$} {NO_TRANSCRIPT}", ""))?;
         }
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("{:STATUS_WIDTH$} notice: {notice}", ""))?;
@@ -153,16 +158,24 @@ impl Reporter for HumanReporter {
         if let Some(scripts) = left_out_scripts(&summary.left_out) {
             self.out.line(format_args!("\n{}", self.wrapped("", &format!("{BOLD}{LEFT_OUT}:{BOLD:#} {scripts}"))))?;
         }
-        let totals = format!("{} ({})", totals(summary), in_seconds(summary.wall));
-        self.out.line(format_args!("\n{}", self.wrapped("", &totals)))?;
+        let mut lines = suite_warnings(summary);
+        if summary.has_denied_warnings() {
+            lines.push(format!("failed: {DENIED_WARNINGS}"));
+        }
+        lines.push(basis(summary));
+        lines.push(format!("{} ({})", totals(summary), in_seconds(summary.wall)));
+        self.out.line("")?;
+        for line in lines {
+            self.out.line(self.wrapped("", &line))?;
+        }
         self.out.flush()
     }
 }
 
 fn style_of(status: CaseStatus) -> Style {
     match status {
-        CaseStatus::Passed => GOOD,
-        CaseStatus::New | CaseStatus::Accepted => NEW,
+        CaseStatus::Passed(_) => GOOD,
+        CaseStatus::New | CaseStatus::Accepted(_) => NEW,
         CaseStatus::Skipped => SKIPPED,
         _ => BAD,
     }

@@ -9,6 +9,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::Sink;
 
+use crate::basis::Basis;
 use crate::divergence::Origin;
 use crate::evidence::RunEvidence;
 use crate::outcome::{CaseOutcome, Finding, FindingKind};
@@ -57,6 +58,10 @@ enum Object<'a> {
         show: Option<&'a str>,
         #[serde(skip_serializing_if = "Option::is_none")]
         divergence: Option<Box<DivergenceObject>>,
+        #[serde(flatten)]
+        basis: &'a Basis,
+        extra_seeds: u64,
+        without_transcript: bool,
     },
     Summary {
         scripts: usize,
@@ -67,6 +72,13 @@ enum Object<'a> {
         interrupted: bool,
         wall_us: u128,
         exit_code: u8,
+        #[serde(flatten)]
+        basis: &'a Basis,
+        cases_run: usize,
+        extra_seeds: u64,
+        without_transcript: usize,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        gaps: &'a [Gap],
     },
 }
 
@@ -142,11 +154,14 @@ impl Reporter for JsonReporter {
             debug: outcome.debug.as_deref(),
             show: evidence.show.as_deref(),
             divergence: DivergenceObject::of(evidence).map(Box::new),
+            basis: &outcome.basis,
+            extra_seeds: outcome.extra_seeds,
+            without_transcript: outcome.passed_without_transcript(),
         })
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        let Summary { scripts, cases, counts, unreferenced, left_out, wall, is_interrupted, is_shard: _ } = summary;
+        let Summary { scripts, cases, counts, unreferenced, left_out, wall, is_interrupted, .. } = summary;
         let paths = |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect();
         self.object(&Object::Summary {
             scripts: *scripts,
@@ -157,6 +172,11 @@ impl Reporter for JsonReporter {
             interrupted: *is_interrupted,
             wall_us: wall.as_micros(),
             exit_code: summary.verdict().exit_code(),
+            basis: &summary.basis,
+            cases_run: summary.cases_run(),
+            extra_seeds: summary.extra_seeds,
+            without_transcript: summary.without_transcript,
+            gaps: &summary.gaps,
         })
     }
 }

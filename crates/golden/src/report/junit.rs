@@ -1,10 +1,13 @@
 //! Writes the report for CI systems: JUnit XML with one test for each case.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::gap::Gap;
 use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 
+use crate::basis::Basis;
 use crate::case::Case;
 use crate::cause::cause;
 use crate::difference::TextDiff;
@@ -87,8 +90,12 @@ impl Reporter for JunitReporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         self.failures += summary.unreferenced.len();
         self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
+        if summary.has_denied_warnings() {
+            self.failures += summary.gaps.len();
+            self.tests.extend(summary.gaps.iter().map(denied_warning));
+        }
         let (tests, time) = (self.tests.len(), seconds(summary.wall.as_secs_f64()));
-        let suite = Element::new("testsuite", self.tests.drain(..))
+        let suite = Element::new("testsuite", [suite_properties(summary)].into_iter().chain(self.tests.drain(..)))
             .attribute("name", &self.suite)
             .attribute("tests", tests)
             .attribute("skipped", summary.skipped())
@@ -118,10 +125,39 @@ fn properties(outcome: &CaseOutcome) -> Element {
         ("gaps", (!outcome.gaps().is_empty()).then(|| outcome.gaps().len().to_string())),
         ("notice", outcome.notice.clone()),
     ];
-    let property = |(name, value): (&str, Option<String>)| {
-        Some(Element::new("property", []).attribute("name", name).attribute("value", value?))
-    };
-    Element::new("properties", properties.into_iter().filter_map(property))
+    let mut properties: Vec<_> =
+        properties.into_iter().filter_map(|(name, value)| Some(property(name, value?))).collect();
+    properties.extend(basis_properties(&outcome.basis));
+    properties.push(property("extra_seeds", outcome.extra_seeds));
+    properties.push(property("without_transcript", outcome.passed_without_transcript()));
+    Element::new("properties", properties)
+}
+
+fn suite_properties(summary: &Summary) -> Element {
+    let mut properties = Vec::from(basis_properties(&summary.basis));
+    properties.push(property("cases_run", summary.cases_run()));
+    properties.push(property("extra_seeds", summary.extra_seeds));
+    properties.push(property("without_transcript", summary.without_transcript));
+    properties.extend(summary.gaps.iter().map(|gap| property("warning", gap)));
+    Element::new("properties", properties)
+}
+
+fn basis_properties(basis: &Basis) -> [Element; 3] {
+    [
+        property("checks_held", basis.checks.held),
+        property("checks_skipped", basis.checks.skipped.values().sum::<u64>()),
+        property("golden_files", basis.golden_files),
+    ]
+}
+
+fn property(name: &'static str, value: impl Display) -> Element {
+    Element::new("property", []).attribute("name", name).attribute("value", value)
+}
+
+/// Returns the failed test that stands for a warning about the whole suite.
+fn denied_warning(gap: &Gap) -> Element {
+    let failure = Element::new("failure", []).attribute("message", gap).attribute("type", "warning");
+    Element::new("testcase", [failure]).attribute("name", gap).attribute("classname", "warnings")
 }
 
 /// Returns the failed test that stands for a golden file without a script.

@@ -12,9 +12,9 @@ use splitbrain_host::whole_file::open_to_append;
 
 use crate::cause::cause;
 use crate::difference::{escaped, visible};
-use crate::outcome::CaseOutcome;
+use crate::outcome::{CaseOutcome, NO_TRANSCRIPT};
 use crate::report::Reporter;
-use crate::report::description::{Detail, commands, details, headline, stray_files, totals, warning_list};
+use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
 use crate::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
@@ -37,6 +37,8 @@ pub struct MarkdownReporter {
     notices: Vec<String>,
     /// The skipped cases, each with its reason.
     skipped: Vec<String>,
+    /// The names of the cases that passed although no transcript was compared.
+    without_transcript: Vec<String>,
     warnings: Vec<String>,
 }
 
@@ -55,6 +57,7 @@ impl MarkdownReporter {
             left_out: 0,
             notices: Vec::new(),
             skipped: Vec::new(),
+            without_transcript: Vec::new(),
             warnings: Vec::new(),
         })
     }
@@ -62,7 +65,7 @@ impl MarkdownReporter {
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
     fn text(&self, summary: &Summary, room: usize) -> String {
         // The empty line ends a paragraph that the file may end with.
-        let mut text = format!("\n## {}\n\n{}\n", headline(summary, self.shard), totals(summary));
+        let mut text = format!("\n## {}\n\n{}\n\n{}\n", headline(summary, self.shard), totals(summary), basis(summary));
         let mut add = |section: &str| {
             let fits = text.len() + section.len() + LAST_LINE_BYTES <= room;
             text.push_str(if fits { section } else { "" });
@@ -70,10 +73,12 @@ impl MarkdownReporter {
         };
         let left_out = self.left_out + self.sections.iter().filter(|section| !add(section)).count();
         // The totals count unreferenced golden files, so a list that does not fit needs no remark.
-        for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
+        for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
-        for (heading, lines) in [("skipped", &self.skipped), ("notices", &self.notices)] {
+        for (heading, lines) in
+            [("skipped", &self.skipped), ("notices", &self.notices), (NO_TRANSCRIPT, &self.without_transcript)]
+        {
             if !lines.is_empty() {
                 add(&format!("\n### {heading}\n{}", fenced("text", lines)));
             }
@@ -93,6 +98,9 @@ impl Reporter for MarkdownReporter {
         self.notices.extend(outcome.notice.iter().map(|notice| format!("{}: {notice}", outcome.case.name)));
         self.warnings.extend(outcome.warnings());
         self.skipped.extend(outcome.skipped.iter().map(|reason| format!("{}: {reason}", outcome.case.name)));
+        if outcome.passed_without_transcript() {
+            self.without_transcript.push(outcome.case.name.clone());
+        }
         if !outcome.status.is_failure() {
             return Ok(());
         }

@@ -97,7 +97,7 @@ impl Reporters {
 
     /// Advances the progress bar when a case has finished. Called in any order of cases.
     pub(super) fn finished(&mut self, outcome: &CaseOutcome) {
-        self.failed += usize::from(outcome.status.is_failure() && outcome.proposed.is_none());
+        self.failed += usize::from(outcome.status.is_failure() && outcome.proposal.is_none());
         self.finished += 1;
         self.show_progress();
     }

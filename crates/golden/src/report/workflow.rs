@@ -94,6 +94,9 @@ impl Reporter for WorkflowReporter {
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        for gap in &summary.gaps {
+            self.out.line(format_args!("::warning::{}", data(&gap.message)))?;
+        }
         for path in &summary.unreferenced {
             let (properties, end) =
                 (",title=unreferenced".to_owned(), "no script produces this golden file".to_owned());

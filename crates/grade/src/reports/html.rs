@@ -23,7 +23,7 @@ pub(super) fn index(book: &Gradebook) -> String {
     let (overview, notes, table) = (overview(book), service_notes(book), table(book));
     let gaps: String =
         book.gap_lines().iter().map(|line| format!("<p class=\"text ungraded\">{}</p>\n", escaped(line))).collect();
-    let notes = notes + &gaps;
+    let notes = format!("<p class=\"faint\">{}</p>\n{notes}{gaps}", escaped(&book.basis_line()));
     let body = format!(
         "<main>\n<h1>Grades</h1>\n<p>{overview}</p>\n{notes}<p class=\"faint\">{LEGEND}</p>\n{table}{sections}</main>\n"
     );

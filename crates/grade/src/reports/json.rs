@@ -12,6 +12,7 @@ use serde_json::{Number, Value, json};
 use splitbrain_core::base::{NodeName, beginning, parse_decimal};
 use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
+use splitbrain_golden::Basis;
 
 use crate::marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::reports::words::{
@@ -48,6 +49,8 @@ struct SavedScript<'a> {
     services: &'a BTreeSet<NodeName>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     gaps: &'a BTreeSet<Gap>,
+    #[serde(flatten)]
+    basis: &'a Basis,
 }
 
 #[derive(Serialize)]
@@ -84,6 +87,7 @@ fn saved_script(script: &ScriptMarks) -> SavedScript<'_> {
         runs: runs.collect(),
         services: &script.services,
         gaps: &script.gaps,
+        basis: &script.basis,
     }
 }
 
@@ -111,6 +115,7 @@ fn gradescope_test(script: &ScriptMarks) -> Value {
     lines.extend(service_note(script));
     lines.extend(script.warnings());
     lines.extend(failed_runs(script).iter().map(|runs| format!("{}: {}", runs.label(), visible(&runs.reason))));
+    lines.extend(script.basis_line());
     json!({
         "name": visible(&script.name),
         "score": script.earned().map(number),

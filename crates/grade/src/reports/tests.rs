@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 
 use serde_json::{Value, json};
 use splitbrain_core::base::is_printable;
+use splitbrain_golden::Basis;
 
 use super::*;
 use crate::marks::{Points, RunGrade, ScriptMarks};
@@ -24,6 +25,7 @@ fn submission(name: &str, failures: &[(usize, u64, RunGrade)]) -> SubmissionMark
         runs: vec![(1, RunGrade::Passed), (2, RunGrade::Passed)],
         services: BTreeSet::new(),
         gaps: BTreeSet::new(),
+        basis: Basis { golden_files: 2, ..Basis::default() },
     };
     let mut scripts = [("1-echo", 1), ("2-broadcast", 2), ("3-kafka", 5)].map(script).to_vec();
     for (script, seed, grade) in failures {
@@ -115,6 +117,7 @@ fn the_scores_for_classroom_add_up_to_the_total() {
         runs,
         services: BTreeSet::new(),
         gaps: BTreeSet::new(),
+        basis: Basis::default(),
     };
     let marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
     let result = parsed(&json::classroom(&marks));

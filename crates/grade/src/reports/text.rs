@@ -59,6 +59,7 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
     let points =
         script.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned} of {} points", script.points));
     let mut lines = vec![format!("{} {}: {points}, {}", sign(script), script.name, seeds_passed(script))];
+    lines.extend(script.basis_line().map(|basis| format!("    {basis}")));
     lines.extend(service_note(script).map(|note| format!("    note: the program {note}")));
     lines.extend(script.warnings().map(|warning| format!("    {warning}")));
     for failure in failed_runs(script) {

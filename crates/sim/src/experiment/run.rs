@@ -114,7 +114,7 @@ impl RunOptions {
 }
 
 /// The result of a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptOutcome {
     /// How the run ended, if warnings are allowed.
     pub verdict: Verdict,

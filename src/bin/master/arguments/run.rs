@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use splitbrain_core::base::{limits, whole_number};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Notation;
@@ -79,24 +78,9 @@ pub struct RunArguments {
     /// After the run, print a list to standard error that shows each TCP connection between the nodes and its outcome.
     #[arg(long)]
     pub connections: bool,
-    /// Exit when the process with this pid exits (used by `master test`).
-    #[arg(long, value_name = "PROCESS", hide = true)]
-    pub parent: Option<i32>,
-    /// Also write the output of commands to this file (used by `master test`).
-    #[arg(long, value_name = "FILE", hide = true)]
-    pub printed: Option<PathBuf>,
-    /// Write the outcome of the script to this file as JSON (used by `master test`).
-    #[arg(long, value_name = "FILE", hide = true)]
-    pub outcome: Option<PathBuf>,
-    /// Write message counts by type to this file as JSON (used by `master test`).
-    #[arg(long, value_name = "FILE", hide = true)]
-    pub sent: Option<PathBuf>,
-    /// Write the temporary record to this directory even if the run passes (used by `master test`).
-    #[arg(long, value_name = "DIR", hide = true, conflicts_with = "out")]
-    pub record: Option<PathBuf>,
-    /// Run the built-in servers with the rules of an earlier release (used by `master test`).
-    #[arg(long, value_name = "NAME", hide = true, requires = "record", value_parser = earlier_revisions())]
-    pub revision: Option<Revision>,
+    /// Read a request from this directory, and write the record and the report of the run there (used by `master test`).
+    #[arg(long, value_name = "DIR", hide = true, requires = "script", conflicts_with_all = ["out", "snapshots"])]
+    pub for_test: Option<PathBuf>,
     /// What is printed of messages.
     #[arg(skip)]
     pub packets: ShownPackets,
@@ -132,12 +116,6 @@ pub struct FormatArguments {
     /// .yml or .json, or if the content starts like YAML; otherwise `lines`].
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
-}
-
-/// Parses the name of an earlier revision of the protocols.
-fn earlier_revisions() -> impl TypedValueParser<Value = Revision> {
-    let names = PossibleValuesParser::new(Revision::EARLIER.map(Revision::name));
-    names.map(|name| Revision::EARLIER.into_iter().find(|one| one.name() == name).expect("one of these names"))
 }
 
 /// Parses the name of a notation of scripts.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice, ValueEnum};
 use splitbrain_core::base::{Shard, whole_number};
-use splitbrain_golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
+use splitbrain_golden::{GoldenKind, SCRIPTS};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
@@ -101,9 +101,10 @@ pub struct TestArguments {
     /// Root directory of the scripts.
     #[arg(long, value_name = "DIR", default_value = SCRIPTS)]
     pub scripts: PathBuf,
-    /// Root directory of the golden files.
-    #[arg(long, value_name = "DIR", default_value = SNAPSHOTS)]
-    pub snapshots: PathBuf,
+    /// Root directory of the golden files. If you name one that does not exist, no case passes until it is accepted
+    /// [default: snapshots].
+    #[arg(long, value_name = "DIR")]
+    pub snapshots: Option<PathBuf>,
     #[command(flatten)]
     pub limits: WallLimits,
     #[command(flatten)]

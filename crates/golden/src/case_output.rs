@@ -1,0 +1,101 @@
+//! Puts the output of a run into the form of its golden files, and compares it with them.
+
+use splitbrain_core::base::SystemError;
+
+use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
+use crate::comparison::{compare, compare_transcript, kind_of};
+use crate::exchange::ExecutedRun;
+use crate::folder::{golden_files, read};
+use crate::header::GoldenKind;
+use crate::outcome::{Finding, FindingKind, GoldenFault, GoldenFiles, text};
+use crate::outside::is_outside;
+use crate::run::Suite;
+use crate::snapshots::file_name;
+
+/// The output of a run, as the golden files of its case should contain it.
+pub(super) struct CaseOutput {
+    /// What part of the run belongs in `transcript.txt`.
+    pub(super) kind: GoldenKind,
+    /// The snapshots, and `transcript.txt` unless the case may do without it.
+    pub(super) files: GoldenFiles,
+}
+
+impl CaseOutput {
+    /// Returns the output of a run. `run` is `None` if the script was not executed, and so has no output.
+    pub(super) fn of(suite: &Suite, case: &Case, run: Option<&ExecutedRun>) -> Result<Self, SystemError> {
+        let golden = read(&case.golden.join(TRANSCRIPT))?;
+        let kind = match (&golden, suite.new_goldens) {
+            (Some(golden), _) => kind_of(golden),
+            (None, Some(kind)) => kind,
+            // On a machine without a supervisor, the times in a transcript are those of the wall clock.
+            (None, None) if has_network(case) => GoldenKind::Printed,
+            (None, None) => GoldenKind::Transcript,
+        };
+        let Some(run) = run else { return Ok(Self { kind, files: GoldenFiles::new() }) };
+        let mut files: GoldenFiles =
+            run.snapshots.iter().map(|(name, text)| (file_name(name), Some(text.clone()))).collect();
+        if golden.is_none() && may_lack_transcript(suite, case, run) {
+            return Ok(Self { kind: GoldenKind::Expectations, files });
+        }
+        let content = match kind {
+            GoldenKind::Transcript => run.transcript.clone(),
+            GoldenKind::Printed => run.printed.clone(),
+            GoldenKind::Expectations => Some(String::new()),
+        };
+        let content = match (golden, kind) {
+            (None, _) => content.map(|content| kind.golden(&content)),
+            // Such a golden file contains nothing of the run, so it is compared with itself.
+            (Some(golden), GoldenKind::Expectations) => Some(String::from_utf8_lossy(&golden).into_owned()),
+            (Some(_), GoldenKind::Transcript | GoldenKind::Printed) => content,
+        };
+        files.insert(TRANSCRIPT.to_owned(), content);
+        Ok(Self { kind, files })
+    }
+
+    /// Compares the output with all golden files of the case. The finding about the transcript comes first.
+    pub(super) fn findings(&self, case: &Case) -> Result<Vec<Finding>, SystemError> {
+        let mut findings = Vec::new();
+        let (transcript, snapshots): (Vec<_>, Vec<_>) = self.files.iter().partition(|(name, _)| *name == TRANSCRIPT);
+        for (name, content) in transcript.into_iter().chain(snapshots) {
+            let path = case.golden.join(name);
+            let compare = if name == TRANSCRIPT { compare_transcript } else { compare };
+            let what = match text(content) {
+                Ok(found) => compare(read(&path)?.as_deref(), found),
+                Err(reason) => Some(FindingKind::Problem(reason.to_owned())),
+            };
+            findings.extend(what.map(|what| Finding { path, what }));
+        }
+        let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !self.files.contains_key(name));
+        findings.extend(not_made.map(|name| Finding { path: case.golden.join(name), what: FindingKind::NotMade }));
+        Ok(findings)
+    }
+
+    /// Returns the names of the files that contain something of the run.
+    pub(super) fn compared_names(&self) -> impl Iterator<Item = &String> {
+        self.files.keys().filter(|name| *name != TRANSCRIPT || self.kind != GoldenKind::Expectations)
+    }
+
+    /// Returns a fault if `transcript.txt` holds nothing of the run, and the script checks nothing itself.
+    pub(super) fn vacuous_golden(&self, case: &Case, findings: &[Finding]) -> Option<GoldenFault> {
+        // A new golden file already has its header.
+        let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
+        let prints_nothing = self.files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty));
+        let differs = findings.iter().any(|finding| finding.what.difference().is_some());
+        let fault = match self.kind {
+            GoldenKind::Expectations => GoldenFault::ChecksNothing,
+            GoldenKind::Printed if prints_nothing && !differs && !runs_program(case) => GoldenFault::PrintsNothing,
+            GoldenKind::Printed | GoldenKind::Transcript => return None,
+        };
+        (!can_fail(case)).then_some(fault)
+    }
+}
+
+/// Returns whether the checks of a script may decide without a transcript, because it prints nothing.
+fn may_lack_transcript(suite: &Suite, case: &Case, run: &ExecutedRun) -> bool {
+    // Forgetting --scripts, or misspelling --snapshots, must not let a script pass without its golden files.
+    let may_be_misplaced = is_outside(case) || suite.selection.lacks_named_snapshots();
+    if suite.may_write() || may_be_misplaced {
+        return false;
+    }
+    run.printed.as_ref().is_some_and(String::is_empty) && has_checks(case)
+}

@@ -1,0 +1,111 @@
+//! What a pass rests on, and that nothing absent is taken for a pass without a word.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::folder::{Folder, SMALL};
+
+const EXPECTS: &str = "cluster servers=2\nexpect alive s1\nexpect alive s2\n";
+const SNAPSHOT: &str = "cluster servers=1\nsnapshot end\n";
+const NO_TRANSCRIPT: &str = "no transcript was compared";
+
+/// Checks that a suite passes with this warning, and fails under `--deny-warnings` in every report.
+#[track_caller]
+fn assert_warns(folder: &Folder, options: &[&str], warning: &str) {
+    let allowed = folder.test(options);
+    assert!(allowed.code == 0 && allowed.out.contains(warning), "{allowed:?}");
+    let reports = ["--deny-warnings", "--format=json", "--junit=j.xml", "--html=html", "--summary=s.md"];
+    let denied = folder.test(&[options, &reports].concat());
+    assert_eq!(denied.code, 1, "{denied:?}");
+    for (report, sign) in [
+        (denied.out, r#""exit_code":1"#),
+        (folder.read("j.xml"), "<failure "),
+        (folder.read("html/index.html"), "✗"),
+        (folder.read("s.md"), "✗"),
+    ] {
+        assert!(report.contains(warning) && report.contains(sign), "{report}");
+    }
+}
+
+#[test]
+fn every_report_counts_checks_files_cases_and_seeds() {
+    let folder = Folder::accepted(&[("a.txt", &format!("{SMALL}expect alive 0\nsnapshot end\n"))]);
+    folder.write("scripts/b.txt", EXPECTS);
+    folder.write("scripts/c.txt", "# master test: skip slow\n");
+    let output = folder.test(&["--seeds=5..6", "--deny-warnings", "--junit=j.xml", "--html=html", "--summary=s.md"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let line = "based on: 9 checks held; 2 golden files compared; 2 cases and 4 extra seeds run; no transcript was \
+                compared in 1 case";
+    for report in [output.out, folder.read("html/index.html"), folder.read("s.md")] {
+        assert!(report.contains(line) && report.matches(NO_TRANSCRIPT).count() == 2, "{report}");
+    }
+    let xml = folder.read("j.xml");
+    for (name, value) in
+        [("checks_held", "9"), ("checks_held", "6"), ("cases_run", "2"), ("without_transcript", "true")]
+    {
+        assert!(xml.contains(&format!(r#"<property name="{name}" value="{value}"/>"#)), "{xml}");
+    }
+    let fields = |line: &str| {
+        let object: Value = serde_json::from_str(line).unwrap();
+        json!([object["checks"]["held"], object["golden_files"], object["extra_seeds"], object["without_transcript"]])
+    };
+    let objects: Value = folder.test(&["--format=json", "--repeat=2"]).out.lines().map(fields).collect();
+    assert_eq!(objects, json!([[1, 2, 0, false], [2, 0, 0, true], [0, 0, 0, false], [3, 2, 0, 1]]));
+}
+
+#[test]
+fn a_case_in_which_no_check_held_is_warned_of() {
+    // A single gossip server has no other to agree with.
+    let folder = Folder::with(&[("a.txt", "cluster servers=1\nstabilize\n")]);
+    assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 1);
+    assert!(!folder.has("snapshots"));
+    let warning = "no check held and no golden file was compared";
+    assert!(folder.test(&["--accept", "--golden=expectations"]).out.contains(warning));
+    assert_warns(&folder, &[], warning);
+}
+
+#[test]
+fn a_deleted_transcript_is_warned_of() {
+    let protocols = format!("protocol gossip raft\n{EXPECTS}");
+    for (script, deleted, sign) in [
+        (SNAPSHOT, "snapshots/a/transcript.txt", "the case has other golden files"),
+        (EXPECTS, "snapshots/a/transcript.txt", "its directory exists"),
+        (&protocols, "snapshots/a/raft", "other cases of the script have one"),
+    ] {
+        let folder = Folder::accepted(&[("a.txt", script)]);
+        let path = folder.path().join(deleted);
+        fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
+        assert_warns(&folder, &[], &format!("transcript.txt is missing, although {sign}"));
+        assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 0);
+        assert_eq!(folder.test(&["--deny-warnings"]).code, 0);
+    }
+}
+
+#[test]
+fn a_wrong_directory_of_golden_files_is_noticed() {
+    let folder = Folder::with(&[("a.txt", EXPECTS)]);
+    assert_eq!(folder.test(&["--deny-warnings"]).code, 0);
+    for missing in ["--snapshots=goldens", "--snapshots=snapshots"] {
+        let output = folder.test(&[missing]);
+        assert!(output.code == 1 && output.out.contains(": no such directory; "), "{output:?}");
+    }
+    assert_eq!(folder.test(&["--snapshots=tests/golden", "--accept", "--deny-warnings"]).code, 0);
+    assert_eq!(folder.test(&["--snapshots=tests/golden", "--deny-warnings"]).code, 0);
+    assert_warns(&folder, &["--snapshots=tests", "scripts/a.txt", "--filter=a"], "no script has a transcript there");
+}
+
+#[test]
+fn a_filter_without_a_match_is_warned_of() {
+    let folder = Folder::with(&[("heal.txt", EXPECTS)]);
+    assert_warns(&folder, &["--filter=heal", "--filter=crahs"], "--filter: no script has ");
+    assert_eq!(folder.test(&["--filter=heal", "--filter=.txt", "--deny-warnings"]).code, 0);
+}
+
+#[test]
+fn shards_warn_if_all_of_them_skip_everything() {
+    let folder = Folder::with(&[("a.txt", "# master test: skip slow\n")]);
+    assert_warns(&folder, &["--shard=1/2"], "the cases of all shards are skipped");
+    folder.write("scripts/b.txt", EXPECTS);
+    assert_eq!(folder.test(&["--shard=1/2", "--deny-warnings"]).code, 0);
+}
