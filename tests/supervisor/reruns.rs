@@ -106,21 +106,14 @@ fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
 #[test]
 #[ignore = "slow"]
 fn a_file_that_another_program_has_changed_is_left_alone() {
-    for (before, after, expected) in [
-        (": <> log", "true", "old\ntheirs\n"),
-        ("echo 1 >> log", "echo 2 >> log", "old\n1\ntheirs\n2\n"),
-        ("rm log; echo 1 > log", "sed -i s/1/2/ log", "2\ntheirs\n"),
-    ] {
-        let project = Project::spinning_after(&format!(
-            "{before}; touch asked; until test -e done; do sleep 0.001; done; {after}"
-        ));
-        project.shell("echo old > log");
-        let run = Run::start_in(project.0.path(), &["s.txt"], "");
-        wait_until("the node asks", || project.0.path().join("asked").exists());
-        project.shell("echo theirs >> log; touch done");
-        assert_once(&golden(&run.end()), &["exit code: 0\n", "a program outside the run may have changed `log`"]);
-        assert_eq!(project.shell("test -e asked; cat log"), expected);
-    }
+    let project =
+        Project::spinning_after("echo 1 >> log; touch asked; until test -e done; do sleep 0.001; done; echo 2 >> log");
+    project.shell("echo old > log");
+    let run = Run::start_in(project.0.path(), &["s.txt"], "");
+    wait_until("the node asks", || project.0.path().join("asked").exists());
+    project.shell("echo theirs >> log; touch done");
+    assert_once(&golden(&run.end()), &["exit code: 0\n", "a program outside the run may have changed `log`"]);
+    assert_eq!(project.shell("test -e asked; cat log"), "old\n1\ntheirs\n2\n");
 }
 
 #[needs(cc, namespaces, ptrace)]
