@@ -70,6 +70,9 @@ install_debian() (
   apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove "${missing[@]}"
 )
 
+# Where Debian installs the modules of Node.js. Only its own build of Node.js looks there.
+DEBIAN_NODE_MODULES=/usr/share/nodejs
+
 # install_conda DIRECTORY PACKAGE...: installs packages from conda-forge, unless the directory has them.
 install_conda() {
   [ "$(cat "$1/installed" 2>/dev/null)" != "${*:2}" ] || return 0

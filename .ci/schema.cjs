@@ -25,7 +25,7 @@ const MISSPELLED = [
 ];
 
 const master = process.argv[2];
-const validate = new Ajv({ allowUnionTypes: true }).compile(JSON.parse(execFileSync(master, ['schema'])));
+const validate = new Ajv().compile(JSON.parse(execFileSync(master, ['schema'])));
 const files = (...patterns) => execFileSync('git', ['ls-files', ...patterns], { encoding: 'utf8' }).trim().split('\n');
 const counts = { written: 0, converted: 0, naming: 0, misspelled: 0 };
 
