@@ -91,4 +91,6 @@ mod library_pages {
     struct Release7b0612ef;
     #[doc = include_str!("../tests/library_e048f998.md")]
     struct Releasee048f998;
+    #[doc = include_str!("../tests/library_71b86b39.md")]
+    struct Release71b86b39;
 }

@@ -21,6 +21,7 @@ fn the_texts_are_those_of_the_releases() {
         (include_str!("../library_e520f5e6.md"), "c43a3906ba315ccfcdee6b2c87f7f38a98cde7be877e8aa9abc141e6e4ce3efe"),
         (include_str!("../library_7b0612ef.md"), "5c132d9d33520fb23291a3fadcd27137a2fb0e8ca684f0c301cbcef67c8afdcd"),
         (include_str!("../library_e048f998.md"), "c5cc5151767565f93bfb03d87a10b940e38dd408f603c0797b54efe2e9104ef0"),
+        (include_str!("../library_71b86b39.md"), "d7f265d320fd656ef482b93b342b24b01838c8916312c406aeb6cff5795dfe36"),
     ];
     for (text, expected) in texts {
         let digest: String = Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
