@@ -185,6 +185,38 @@ fn equal_outputs_are_whole_responses() {
 
 #[needs(ptrace)]
 #[test]
+fn equal_banners_are_no_evidence() {
+    let project = Project::new();
+    project.write("server.sh", "echo started; while read -r line; do echo \"$line\"; done");
+    let start = "run \"sh server.sh\" network=localhost\ncluster servers=2\n";
+    for (lines, code) in [("", 1), ("exec s1 \"true\"\nwait 1s\n", 1), ("all: state\n", 0)] {
+        project.check(&["--deny-warnings"], &format!("{start}{lines}expect outputs equal\n"), code);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_command_that_never_ran_is_no_expected_failure() {
+    let project = Project::new();
+    project.write("fails.sh", "cat no-such-data");
+    project.write("broken.sh", "if true; then");
+    project.check_all(
+        IDLE,
+        &[("! exec s1 \"sh fails.sh\"", 0), ("! exec s1 \"sh missing.sh\"", 5), ("! exec s1 \"sh broken.sh\"", 5)],
+    );
+    project.check(&["--deny-warnings"], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 1);
+}
+
+#[needs(ptrace)]
+#[test]
+fn agreement_is_not_ignored_silently() {
+    let script = "run \"sleep 1000\" agreement consensus network=ip\ncluster servers=1\nexpect alive s1\n";
+    Project::new().check(&[], script, 0);
+    Project::new().check(&["--deny-warnings"], script, 1);
+}
+
+#[needs(ptrace)]
+#[test]
 fn doubtful_passes_on_consoles_are_warnings() {
     for lines in
         ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"]

@@ -1,10 +1,12 @@
 //! No check passes, or blames a program, without evidence.
 
+mod excuses;
 mod faults;
 mod gaps;
 mod grading;
 mod hints;
 mod replays;
+mod roles;
 mod searches;
 mod table;
 

@@ -23,7 +23,7 @@ struct Row {
 
 const SOUND: Row = Row { kind: GapKind::Other, options: "", before: "", after: "", code: 0, words: "" };
 
-const ROWS: [Row; 11] = [
+const ROWS: [Row; 12] = [
     Row {
         kind: GapKind::Sanitizer,
         after: "expect exec s1 \"echo WARNING: DATA RACE\" contains RACE",
@@ -76,6 +76,12 @@ const ROWS: [Row; 11] = [
         ..SOUND
     },
     Row { kind: GapKind::HostFallback, words: "address randomization", ..SOUND },
+    Row {
+        kind: GapKind::MisleadingRole,
+        before: "joinServer 2\njoinServer 3\nlet most = majority\nlet rest = minority\nlet again = minority",
+        words: "overlaps",
+        ..SOUND
+    },
     Row {
         kind: GapKind::Other,
         before: "joinServer 2\njoinServer 3\npartition s1 | s2\nheal",
