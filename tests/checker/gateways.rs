@@ -55,7 +55,8 @@ fn faults_are_drawn_within_a_script_of_the_user() {
     let [path, out] = [&script, &out].map(|path| path.to_str().expect("UTF-8"));
     let found = Run::start(&["explore", "--script", path, "--seeds", "3", "--out", out], "").end();
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
-    let saved = fs::read_to_string(folder.path().join("found/script-3.txt")).expect("a script was saved");
+    // The script fails without faults, in a run that has its own seed.
+    let saved = fs::read_to_string(folder.path().join("found/script-7.txt")).expect("a script was saved");
     assert_output!(saved);
     fs::write(&script, "seed 7\n").expect("it is saved");
     let empty = Run::start(&["explore", "--script", path], "").end();

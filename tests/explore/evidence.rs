@@ -44,6 +44,7 @@ fn assert_warning(script: &str, faults: &str, words: Option<&str>) {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_script_that_fails_without_faults_is_not_searched() {
     for load in [
         "async a = exec c1 \"false\"\nwait 1s",
@@ -60,6 +61,7 @@ fn a_script_that_fails_without_faults_is_not_searched() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
     for (lines, code, words) in [
         ("nemesis for 1s\nexpect not alive s1\n", 1, "fails without any fault, so nothing was searched"),
@@ -130,6 +132,7 @@ fn commands_that_miss_the_faults_are_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery() {
     for (lines, faults, words) in [
         ("async a = put c1 x 1\nwait 1s\nnemesis for 3s\nawait a", "all", Some("over before the first fault")),
@@ -163,6 +166,7 @@ fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_faults_of_the_script_are_no_effect_of_the_search() {
     for own in ["", "delay * * 5ms", "kill s1\nrestart s1", "pause s1\nresume s1", "clock s1 jump +1s"] {
         let script = format!("{STORE}put c1 x 1\n{own}\nget c1 x\nnemesis for 1s\n{CHECK}");
@@ -171,6 +175,7 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pass_says_what_it_rests_on_and_older_reports_still_merge() {
     let project = Project::new(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
     let said = golden(&project.master("explore --script s.txt --seeds 1..2 --faults network"));

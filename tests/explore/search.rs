@@ -309,10 +309,11 @@ fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
             (said.stdout, started.len(), begun)
         };
         let [(said, new, begun), (_, kept, begun_anew)] = ["new", "reset"].map(explore);
-        assert_eq!((begun.len(), &begun), (2 * SCHEDULES, &begun_anew), "{}", String::from_utf8_lossy(&said));
+        // One run without faults precedes the schedules.
+        assert_eq!((begun.len(), &begun), (2 * (SCHEDULES + 1), &begun_anew), "{}", String::from_utf8_lossy(&said));
         // Every schedule starts two processes, unless idle ones are used again: each worker keeps two for each of the
-        // four hash seeds.
-        assert!(new >= 2 * SCHEDULES && kept <= 20, "{new} processes were started, and {kept}");
+        // four hash seeds. The run without faults has processes of its own.
+        assert!(new >= 2 * SCHEDULES && kept <= 24, "{new} processes were started, and {kept}");
     }
 }
 

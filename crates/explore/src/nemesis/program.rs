@@ -91,11 +91,10 @@ impl ProgramSchedule {
         !faults_for(&self.cluster, &self.kinds).is_empty()
     }
 
-    /// Returns the name of the file for a finding of this seed.
+    /// Returns a word that names the files of findings.
     #[must_use]
-    pub fn file_name(&self, seed: u64) -> String {
-        let word = self.plan.generated_workload().map_or("script", |workload| &workload.name);
-        format!("{word}-{seed}.txt")
+    pub fn name(&self) -> &str {
+        self.plan.generated_workload().map_or("script", |workload| &workload.name)
     }
 
     /// Returns plans that only start the servers. If the search has stalls, they allow for them but have none.

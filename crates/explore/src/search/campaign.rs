@@ -4,7 +4,6 @@
 //! Deliberately missing: printing. The caller gets [events](CampaignEvent) and a report.
 
 use std::io;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{SystemError, ToolError};
@@ -100,24 +99,18 @@ impl Campaign<'_> {
     pub fn run(&self) -> Result<(SearchReport, bool), SearchError> {
         // The schedules of built-in protocols have no script, and no load whose failure is excused.
         let SearchSubject::Program(search) = self.subject else { return self.search_seeds(&[]) };
-        // A thread that starts processes is bound to one CPU together with them, and so are the threads that it starts.
-        let baseline = || -> Result<_, SearchError> {
-            let empty =
-                SearchReport::new(SearchedPart::release(), self.part.clone(), 0, Vec::new(), Coverage::default());
-            let baseline = search.run_baseline(&self.program_runner()?);
-            Ok(match baseline {
-                Baseline::Searchable(gaps) => ControlFlow::Continue(gaps),
-                Baseline::Undecided(_) if self.is_over() => ControlFlow::Continue(Vec::new()),
-                Baseline::Undecided(gaps) => ControlFlow::Break(empty.undecided_without_faults(gaps)),
-                Baseline::Failed(found) => {
-                    ControlFlow::Break(empty.failed_without_faults(self.keep_without_faults(&found, search)?))
-                }
-            })
+        let baseline = on_own_thread(|| self.program_runner().map(|runner| search.run_baseline(&runner)))?;
+        let report = match baseline {
+            Baseline::Searchable(gaps) => return self.search_seeds(&gaps),
+            Baseline::Undecided(gaps) if !self.is_over() => self.empty_report().undecided_without_faults(gaps),
+            Baseline::Undecided(_) => self.empty_report().with_tally(Tally::default()),
+            Baseline::Failed(found) => self.empty_report().failed_without_faults(on_own_thread(|| self.keep(*found))?),
         };
-        match std::thread::scope(|scope| scope.spawn(baseline).join()).expect("panics are caught within it")? {
-            ControlFlow::Continue(gaps) => self.search_seeds(&gaps),
-            ControlFlow::Break(report) => Ok((report, false)),
-        }
+        Ok((report, false))
+    }
+
+    fn empty_report(&self) -> SearchReport {
+        SearchReport::new(SearchedPart::release(), self.part.clone(), 0, Vec::new(), Coverage::default())
     }
 
     /// Executes the seeds. Each schedule gets `common_gaps`.
@@ -204,52 +197,33 @@ impl Campaign<'_> {
                 if let Some(caveat) = search.caveat(&found) {
                     self.warn(format!("seed {seed}: {caveat}"));
                 }
-                (search.schedule.file_name(seed), None)
+                (format!("{}-{seed}.txt", search.schedule.name()), None)
             }
         };
-        Ok(self.save(found, &name, repeated, plant))
-    }
-
-    /// Saves the script of a run that has failed without faults. There is nothing to shrink.
-    fn keep_without_faults(
-        &self,
-        found: &Counterexample,
-        search: &ProgramSearch,
-    ) -> Result<ReportedSchedule, SearchError> {
-        check_is_finding(found)?;
-        self.check_startup(found, &search.schedule)?;
-        let name = search.schedule.file_name(found.seed);
-        Ok(self.save(found.completed_without_faults(&search.schedule), &name, None, None))
-    }
-
-    fn save(
-        &self,
-        found: Counterexample,
-        name: &str,
-        repeated: Option<FailureCount>,
-        plant: Option<&'static str>,
-    ) -> ReportedSchedule {
-        let seed = found.seed;
         let (kills_program, is_debuggable) = (kills_program(&found.plan), found.failure.is_debuggable);
         let mut reported =
             ReportedSchedule { repeated, kills_program, is_debuggable, ..ReportedSchedule::new(found.into(), plant) };
-        if let Err(error) = reported.save(self.out, Path::new(name)) {
+        if let Err(error) = reported.save(self.out, Path::new(&name)) {
             self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }
-        reported
+        Ok(reported)
     }
 
     fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), SearchError> {
-        check_is_finding(&found)?;
-        match self.subject {
-            SearchSubject::Protocol(servers) => {
+        match (found.failure.cause, self.subject) {
+            (FailureCause::InvalidScript, _) => Err(SearchError::Invalid(found.failure.text)),
+            (FailureCause::Environment, _) => {
+                let source = io::Error::other(found.failure.text);
+                Err(SystemError { attempt: "run a schedule".to_owned(), source }.into())
+            }
+            (_, SearchSubject::Protocol(servers)) => {
                 let shorter = found.shrunk_against_correct_servers(*servers, self.interruption, &|plan| {
                     (self.notify)(CampaignEvent::Attempt);
                     run_schedule(&plan.to_string(), *servers, self.interruption).failure
                 });
                 Ok((shorter, None))
             }
-            SearchSubject::Program(search) => {
+            (_, SearchSubject::Program(search)) => {
                 self.check_startup(&found, &search.schedule)?;
                 (self.notify)(CampaignEvent::Shrinking(&found));
                 Ok(self.shrink_for_program(&found, search)?)
@@ -308,8 +282,7 @@ impl Campaign<'_> {
             let (_directory, processes) = self.new_processes()?;
             Ok(is_same_on_processes(&found.plan.to_string(), servers, processes, self.interruption))
         };
-        // A thread that starts processes is bound to one CPU together with them, and this one continues the search.
-        match std::thread::scope(|scope| scope.spawn(compare).join()).expect("panics are caught within it") {
+        match on_own_thread(compare) {
             Ok(false) if !self.is_over() => self.warn(format!(
                 "seed {}: the script behaves differently when the servers run as separate processes; this is a bug in \
                  splitbrain, please report it with the script",
@@ -321,14 +294,7 @@ impl Campaign<'_> {
     }
 }
 
-/// Returns an error if the servers are not to blame for a failure.
-fn check_is_finding(found: &Counterexample) -> Result<(), SearchError> {
-    let text = found.failure.text.clone();
-    match found.failure.cause {
-        FailureCause::InvalidScript => Err(SearchError::Invalid(text)),
-        FailureCause::Environment => {
-            Err(SystemError { attempt: "run a schedule".to_owned(), source: io::Error::other(text) }.into())
-        }
-        _ => Ok(()),
-    }
+/// A thread that starts processes is bound to one CPU together with them, and the caller continues the search.
+fn on_own_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join()).expect("panics are caught within it")
 }

@@ -82,12 +82,6 @@ impl Counterexample {
         self.shrink_faults(schedule, &schedule.plan_for_seed(self.seed), 0, &|_| None)
     }
 
-    /// Completes a run that had no faults, and so no stalls either.
-    #[cfg(feature = "processes")]
-    pub(crate) fn completed_without_faults(&self, schedule: &ProgramSchedule) -> Self {
-        self.shrink_faults(schedule, &schedule.plan, 0, &|_| None)
-    }
-
     /// Fills the windows of `unfilled` with as few of the faults as `budget` attempts show to be enough.
     pub(super) fn shrink_faults(
         &self,
