@@ -120,6 +120,7 @@ fn commands_that_miss_the_faults_are_a_warning() {
     let sleep = |seconds: u32| format!("exec c1 \"sleep {seconds}\"");
     for (lines, words) in [
         (format!("async a = {}\nwait 2s\nnemesis for 3s\nawait a", sleep(1)), Some("over before the first fault")),
+        ("async a = exec c1 \"sleep 0.1\"\nnemesis for 3s\nawait a".to_owned(), Some("hit an idle system")),
         (format!("nemesis for 3s\nasync a = {}\nawait a", sleep(1)), Some("began only after the faults")),
         (format!("nemesis begin\nmust {}\nwait 3s\nnemesis end", sleep(4)), Some("while a line blocks")),
         (format!("nemesis begin\n{}\nwait 3s\nnemesis end", sleep(1)), None),

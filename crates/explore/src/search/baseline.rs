@@ -35,7 +35,7 @@ impl Baseline {
                 return Self::Failed(Box::new(Counterexample { seed, plan, failure, uses_wall_clock }));
             }
             if lack.is_empty() {
-                return Self::Searchable(load.blocking_lines);
+                return Self::Searchable(load.warnings);
             }
             first_lack.get_or_insert_with(|| lack.into_iter().map(|gap| gap.of_seed(seed)).collect());
         }

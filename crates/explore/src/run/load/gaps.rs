@@ -16,6 +16,8 @@ const MIN_BLOCKING_TIME: Span = Span::milliseconds(500);
 
 const ENDED_EARLY: &str =
     "this load was over before the first fault; make it last as long as the faults, for example with pauses in it";
+const TOO_SHORT: &str = "without faults, this load is over right after the faults would begin, so nearly all of them \
+                         hit an idle system; make it last as long as the faults, for example with pauses in it";
 const BEGAN_LATE: &str = "this load began only after the faults, and no other ran during them; start it before them";
 const ALL_FAILED: &str = "this load never succeeded, so later checks may have had nothing to examine; let it retry, or choose milder --faults";
 const NO_REQUESTS: &str = "no load ran during the faults, so network faults met no request; keep the load running with \
@@ -26,8 +28,8 @@ const NO_REQUESTS: &str = "no load ran during the faults, so network faults met 
 pub struct LoadGaps {
     /// All the load of the fault windows has failed, or all load if they have none.
     pub broken: Option<SearchGap>,
-    /// A warning for each fault period that blocking lines have mostly filled.
-    pub blocking_lines: Vec<SearchGap>,
+    /// A warning for each fault window that blocking lines have mostly filled, or that a short command has left idle.
+    pub warnings: Vec<SearchGap>,
 }
 
 impl LoadObserver {
@@ -62,10 +64,13 @@ impl LoadObserver {
             return LoadGaps::default();
         }
         let periods = notes.lines.split_inclusive(|line| line.line.action == Action::EndPeriod);
-        LoadGaps {
-            broken: notes.gap_of_broken_load(),
-            blocking_lines: periods.filter_map(gap_of_blocking_lines).collect(),
+        let mut warnings: Vec<_> = periods.filter_map(gap_of_blocking_lines).collect();
+        // A single request is short by design, but a program is meant to send many.
+        let programs = notes.load().filter(|line| line.kind == Some(LoadKind::Exec) && line.is_async());
+        for line in programs.filter(|line| line.has_left_window_idle) {
+            warnings.push(line.gap(Gap::warning(GapKind::NoEffect, TOO_SHORT)));
         }
+        LoadGaps { broken: notes.gap_of_broken_load(), warnings }
     }
 }
 

@@ -29,6 +29,11 @@ use crate::plan::{Origin, PlanLine, is_exec};
 
 pub use gaps::LoadGaps;
 
+/// A window is nearly idle if it continues after its load for at least this time, and this many times as long as the
+/// load took.
+const MIN_IDLE_TIME: Span = Span::seconds(2);
+const MAX_IDLE_PER_BUSY: u64 = 20;
+
 /// How much load has run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadCounts {
@@ -75,7 +80,12 @@ struct LoadNotes {
     /// Whether a `when` has triggered, and its command has not begun yet.
     is_triggered: bool,
     pending: BTreeMap<OperationKey, PendingOperation>,
+    /// The time of the last event.
+    now: Time,
     phase: RunPhase,
+    window_begun: Time,
+    /// The line of the last operation that has ended in the open window, and when it did.
+    last_ended: Option<(usize, Time)>,
     /// Whether the open window has had a fault.
     is_faulty: bool,
     has_had_fault: bool,
@@ -105,6 +115,8 @@ struct LineNotes {
     /// Whether it had begun with `async`, and was not awaited, when the first window began.
     is_awaited_late: bool,
     has_run_in_window: bool,
+    /// Whether it was the last load of a window, and has left nearly all of that window idle.
+    has_left_window_idle: bool,
     has_sent_message: bool,
 }
 
@@ -193,6 +205,7 @@ impl LineNotes {
             counts: LoadCounts::default(),
             is_awaited_late: false,
             has_run_in_window: false,
+            has_left_window_idle: false,
             has_sent_message: false,
         }
     }
@@ -228,6 +241,7 @@ impl LoadKind {
 impl Observer for LoadObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
+        notes.now = header.at;
         match *event {
             Event::Script(event) => notes.note_script_event(header.at, &event),
             Event::Node(_, NodeEvent::CommandStarted { number, .. }) => notes.note_command(number),
@@ -278,6 +292,8 @@ impl LoadNotes {
     fn begin_window(&mut self) {
         self.end(OperationKey::TypedLine, true);
         self.phase = RunPhase::InWindow;
+        self.window_begun = self.now;
+        self.last_ended = None;
         for operation in self.pending.values() {
             self.lines[operation.line].has_run_in_window = true;
         }
@@ -293,6 +309,14 @@ impl LoadNotes {
     }
 
     fn end_window(&mut self) {
+        if self.phase == RunPhase::InWindow
+            && self.pending.is_empty()
+            && let Some((line, at)) = self.last_ended
+        {
+            let busy = at - self.window_begun;
+            let idle = self.now - at;
+            self.lines[line].has_left_window_idle = idle >= MIN_IDLE_TIME && idle > busy.times(MAX_IDLE_PER_BUSY);
+        }
         self.phase = RunPhase::AfterWindow;
         self.is_faulty = false;
     }
@@ -310,6 +334,7 @@ impl LoadNotes {
     fn end(&mut self, key: OperationKey, has_succeeded: bool) {
         if let Some(operation) = self.pending.remove(&key) {
             self.lines[operation.line].counts.failed += u64::from(!has_succeeded);
+            self.last_ended = Some((operation.line, self.now));
         }
     }
 
