@@ -78,7 +78,7 @@ fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
             fs::write(project.0.path().join(format!("{shard}.json")), report.to_string()).unwrap();
         }
         let merged = project.master("explore merge .");
-        assert_eq!(golden(&merged), golden(&project.master("explore --script s.txt --seeds 4..9")));
+        assert_eq!(merged.stdout, project.master("explore --script s.txt --seeds 4..9").stdout, "{lines}");
         let said = golden(&merged).replace('\n', " ");
         assert!(merged.status.code() == Some(code) && said.contains(words), "{said}");
     }
