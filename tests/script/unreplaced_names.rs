@@ -28,6 +28,7 @@ fn a_dollar_before_a_name_for_servers_is_reported() {
         (SERVICE, "expect exec db1 \"hostname\" != $db2"),
         (SERVICE, "expect not output db1 contains \"lost $db\""),
         (SERVICE, "db1: ping $n"),
+        (SERVICE, "! exec db2 \"curl http://$n/\""),
     ] {
         let messages = messages(&format!("{setup}{line}"));
         assert!(messages.contains("` names servers"), "{line}: {messages}");

@@ -285,6 +285,9 @@ fn recorded(
         drop((removal, orphans));
         return report(reporter, recording.record, result, outcome, debug_command(None));
     }
+    for (check, reason) in outcome.iter().flat_map(|outcome| &outcome.omitted_checks) {
+        tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
+    }
     let verdict = result.unwrap_or_else(explain);
     let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));

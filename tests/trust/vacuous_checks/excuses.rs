@@ -31,7 +31,7 @@ fn only_a_large_and_active_fault_makes_a_dead_cluster_undecided() {
         "rate * * 100mbit",
         "duplicate s1 s2 100%",
         "clock s1 rate 1.01",
-        "clock s1 jump +1h",
+        "clock s1 jump +60min",
         "wait 10s\nclock s1 jump -5s\nwait 10s",
         "crash s1 after 1000 outputs",
         "when s1 sends never to s2: kill s2",

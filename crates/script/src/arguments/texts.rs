@@ -109,14 +109,19 @@ impl ArgumentReader<'_> {
     }
 
     pub(super) fn command_line(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
-        // A `$name` in a command line is left to the shell that the line may start.
         let (text, _) = self.quoted_text(name, word)?;
         match shlex::split(&text) {
             None => self.refuse(word, "contains an unclosed quote or escape", "cannot be split into words"),
             Some(words) if words.is_empty() => {
                 self.refuse_as(word, "the quoted command is empty", "expected a program and its arguments")
             }
-            Some(words) => Some((words, text)),
+            Some(words) => {
+                // An argument with spaces may be a script for a shell, which has its own variables.
+                for argument in words.iter().filter(|argument| !argument.contains(char::is_whitespace)) {
+                    self.diagnostics.warnings.look_for_servers(argument, &self.line, self.known);
+                }
+                Some((words, text))
+            }
         }
     }
 

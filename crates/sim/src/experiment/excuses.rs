@@ -58,7 +58,7 @@ impl fmt::Display for Excuse {
 
 /// How often the servers have had to try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attempts {
+pub enum FailedAttempts {
     /// A single request has failed. One lost message can explain that, but a delay cannot: the client has waited for
     /// many times the largest one.
     One,
@@ -69,7 +69,7 @@ pub enum Attempts {
 /// Returns a fault that stops or slows the messages of a link that `is_needed`.
 pub fn link_excuse(
     experiment: &Experiment,
-    attempts: Attempts,
+    attempts: FailedAttempts,
     is_needed: impl Fn(NodeName, NodeName) -> bool,
 ) -> Option<Excuse> {
     let tolerated_delay = tolerated_delay(experiment);
@@ -84,13 +84,13 @@ pub fn link_excuse(
     None
 }
 
-fn hinders(fault: LinkFault, attempts: Attempts, tolerated_delay: Span) -> bool {
+fn hinders(fault: LinkFault, attempts: FailedAttempts, tolerated_delay: Span) -> bool {
     match fault {
         LinkFault::Cut(_) | LinkFault::Filter(FilterAction::Drop | FilterAction::Hold) => true,
-        LinkFault::Loss(chance) => attempts == Attempts::One || chance.millionths > TOLERATED_LOSS,
-        LinkFault::Delay(delay) => attempts == Attempts::Many && delay.longest() > tolerated_delay,
+        LinkFault::Loss(chance) => attempts == FailedAttempts::One || chance.millionths > TOLERATED_LOSS,
+        LinkFault::Delay(delay) => attempts == FailedAttempts::Many && delay.longest() > tolerated_delay,
         LinkFault::Rate(bits) => {
-            attempts == Attempts::Many && bits > 0 && time_to_send(TYPICAL_MESSAGE_BYTES, bits) > tolerated_delay
+            attempts == FailedAttempts::Many && bits > 0 && time_to_send(TYPICAL_MESSAGE_BYTES, bits) > tolerated_delay
         }
         LinkFault::Filter(FilterAction::Deliver) | LinkFault::Duplicate { .. } | LinkFault::Reorder(_) => false,
     }
@@ -158,7 +158,7 @@ mod tests {
             (delay(2_000), false, true),
         ] {
             let excuses = |attempts| hinders(fault, attempts, Span::milliseconds(50));
-            assert_eq!([excuses(Attempts::One), excuses(Attempts::Many)], [of_one, of_many], "{fault:?}");
+            assert_eq!([excuses(FailedAttempts::One), excuses(FailedAttempts::Many)], [of_one, of_many], "{fault:?}");
         }
     }
 }

@@ -8,6 +8,7 @@
 mod checks;
 mod client_links;
 mod compared_outputs;
+mod conclusions;
 mod evidence;
 mod gaps;
 mod hints;
@@ -27,7 +28,7 @@ mod workload;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-pub use checks::{Cause, CheckOutcome, Violation};
+pub use checks::{CheckOutcome, CheckViolation, UndecidedCause};
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
 pub use gaps::GapLog;
@@ -191,8 +192,11 @@ impl Experiment {
     /// Returns whether the script has damaged so many disks that servers cannot keep their promises.
     pub fn has_lost_disks(&self) -> bool {
         let damaged = self.servers.iter().filter(|server| self.cluster.has_damaged_disk(**server)).count();
+        if damaged == 0 {
+            return false;
+        }
         match self.consistency() {
-            Consistency::Eventual => damaged > 0,
+            Consistency::Eventual => true,
             // A server that has lost its whole disk knows it, and no longer votes: a majority of intact servers is
             // enough. A server with gaps on its disk still votes. Two majorities may have only this server in common,
             // so a single one is too many.
@@ -206,7 +210,6 @@ impl Experiment {
     /// Notes how far the history has come with intact disks. Their damage excuses no violation up to there.
     pub fn note_intact_disks(&mut self) {
         if let Some(evidence) = &self.evidence
-            && self.settings.wants_disks
             && !self.has_lost_disks()
         {
             self.disks_intact_at = Moment { number: evidence.position(), at: self.cluster.now() };

@@ -28,7 +28,8 @@ use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{Eligible, resolve_roles, resolve_targets};
 use crate::experiment::state::{
-    Cause, CheckOutcome, CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment, Settings, Violation,
+    CheckOutcome, CheckViolation, CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment, Settings,
+    UndecidedCause,
 };
 
 /// The forms of a condition, each with its meaning.
@@ -305,7 +306,7 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         && !experiment.cluster.has_crashed_early()
     {
         let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
-        return Ok(CheckOutcome::Undecided(Cause::new(kind, message)));
+        return Ok(CheckOutcome::Undecided(UndecidedCause::new(kind, message)));
     }
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
@@ -325,7 +326,7 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         None => String::new(),
     };
     let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
-    Ok(CheckOutcome::Violated(Violation::Problem(Box::new(Problem { exhibit, ..problem }))))
+    Ok(CheckOutcome::Violated(CheckViolation::Problem(Box::new(Problem { exhibit, ..problem }))))
 }
 
 /// Returns the result of a claim about state that has the wanted value. `named` are the servers that it names.

@@ -14,7 +14,9 @@ use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::advance_or_idle;
 use crate::experiment::roles::resolve_targets;
-use crate::experiment::state::{CheckOutcome, EachServes, Experiment, MissingService, Pace, ServiceGoal, Violation};
+use crate::experiment::state::{
+    CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, ServiceGoal,
+};
 
 /// The limit of `probe`, unless the script sets another.
 const PROBE_LIMIT: Span = Span::seconds(60);
@@ -190,7 +192,12 @@ pub fn await_service(
 }
 
 /// Describes an outage, with the last error and the last log lines of each server that is to blame.
-fn describe_outage(experiment: &mut Experiment, goal: &ServiceGoal, missing: MissingService, limit: Span) -> Violation {
+fn describe_outage(
+    experiment: &mut Experiment,
+    goal: &ServiceGoal,
+    missing: MissingService,
+    limit: Span,
+) -> CheckViolation {
     const LOG_LINES: usize = 3;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
     let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
@@ -223,5 +230,5 @@ fn describe_outage(experiment: &mut Experiment, goal: &ServiceGoal, missing: Mis
     }
     let problems = vec![Problem::of(events, text.clone())];
     let frozen = format!("no service: {missing} within {limit}");
-    Violation::Property { kind: FailureKind::Command, text: text + &evidence, frozen, problems }
+    CheckViolation::Property { kind: FailureKind::Command, text: text + &evidence, frozen, problems }
 }

@@ -20,7 +20,7 @@ use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::cluster::{RunError, ServerProgram};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::experiment::state::{Cause, CheckOutcome, Evidence, Experiment, Settings, Violation};
+use crate::experiment::state::{CheckOutcome, CheckViolation, Evidence, Experiment, Settings, UndecidedCause};
 
 /// A property that a run must have.
 #[derive(Clone, Copy, Debug)]
@@ -296,13 +296,13 @@ fn verdict_line(name: &str, verdict: Verdict, text: &str) -> String {
 }
 
 /// Returns the cause of an undecided check as the transcript shows it.
-fn cause_in_transcript(name: &str, cause: &Cause) -> Cause {
+fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
     let remedy = if cause.kind == GapKind::NoEvidence {
         "put the check after operations that succeed, on servers to which it applies"
     } else {
         REMEDIES
     };
-    Cause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).in_transcript(remedy)
+    UndecidedCause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).in_transcript(remedy)
 }
 
 /// Puts the result of a check into words, prints it if the check held, and passes it on.
@@ -315,7 +315,7 @@ fn conclude(experiment: &mut Experiment, name: &str, judgment: Judgment) -> Resu
         Judgment::Violated(PropertyViolation { text, problems, kind, .. }) => {
             let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
             let text = violation_in_words(name, &text, &problems);
-            CheckOutcome::Violated(Violation::Property { kind, text, frozen: name.to_owned(), problems })
+            CheckOutcome::Violated(CheckViolation::Property { kind, text, frozen: name.to_owned(), problems })
         }
         Judgment::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
         Judgment::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),

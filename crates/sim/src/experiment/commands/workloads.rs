@@ -20,13 +20,13 @@ use splitbrain_script::{
 use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::experiment::excuses::{
-    Attempts, Excuse, has_distorted_timers, has_late_messages, has_wrong_time, link_excuse,
+    Excuse, FailedAttempts, has_distorted_timers, has_late_messages, has_wrong_time, link_excuse,
 };
 use crate::experiment::execution::{advance, advance_or_idle, wait};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{
-    Cause, CheckOutcome, Evidence, Experiment, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, Violation,
-    WorkloadClient, WorkloadRun,
+    CheckOutcome, CheckViolation, Evidence, Experiment, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings,
+    UndecidedCause, WorkloadClient, WorkloadRun,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -479,7 +479,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         let (kind, remedy) =
             if is_inconclusive { (GapKind::Inconclusive, REMEDIES) } else { (GapKind::NoEvidence, MORE_SUCCESSES) };
         let first = report.unknown.remove(0);
-        experiment.conclude(name, CheckOutcome::Undecided(Cause::new(kind, first).in_transcript(remedy)))?;
+        experiment.conclude(name, CheckOutcome::Undecided(UndecidedCause::new(kind, first).in_transcript(remedy)))?;
         for reason in report.unknown {
             experiment.warn(&RunWarning::Undecided(kind, reason))?;
         }
@@ -568,14 +568,15 @@ fn hindrance(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Op
     // A server may wait for any other one.
     let of_others = experiment.servers.iter().copied().find_map(disturbance);
     of_others
-        .or_else(|| link_excuse(experiment, Attempts::One, |from, to| from.is_server() && to.is_server()))
+        .or_else(|| link_excuse(experiment, FailedAttempts::One, |from, to| from.is_server() && to.is_server()))
         .or_else(|| has_late_messages(experiment).then_some(Excuse::LateMessages))
 }
 
 /// Returns whether a fault may keep the adapters at these client nodes from answering.
 fn are_adapters_hindered(experiment: &Experiment, nodes: &[NodeName]) -> bool {
     nodes.iter().any(|node| !experiment.cluster.is_running(*node))
-        || link_excuse(experiment, Attempts::One, |from, to| nodes.contains(&from) || nodes.contains(&to)).is_some()
+        || link_excuse(experiment, FailedAttempts::One, |from, to| nodes.contains(&from) || nodes.contains(&to))
+            .is_some()
 }
 
 /// Returns a server whose damaged disk may keep `server` from answering this workload. No command undoes such damage.
@@ -615,7 +616,7 @@ fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
     // Frozen: the identifier of the finding is derived from these words.
     let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
     let text = in_lines(name, &problems);
-    CheckOutcome::Violated(Violation::Property { kind: FailureKind::InvalidWorkload, text, frozen, problems })
+    CheckOutcome::Violated(CheckViolation::Property { kind: FailureKind::InvalidWorkload, text, frozen, problems })
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.

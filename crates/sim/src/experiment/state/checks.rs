@@ -1,32 +1,27 @@
-//! The four results that a check can have, and the one place where they become failures, gaps and counts.
+//! The four results that a check can have, and their counts.
 //!
 //! Invariants:
 //! 1. A check holds only with [`Examined`], which cannot be built for zero observations.
-//! 2. A violation becomes a failure, and an undecided check a gap. Neither can be dropped after [`Experiment::conclude`].
+//! 2. A violation becomes a failure, and an undecided check a gap. `conclusions.rs` sees to that.
 //! 3. A check command that ends without a result is undecided. `execute` sees to that.
 
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::counted;
-use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::GapKind;
 use splitbrain_core::trace::{FailureKind, Problem};
-use splitbrain_core::wording::{CommandFailure, RunWarning};
-
-use crate::cluster::RunError;
-use crate::experiment::state::Experiment;
-use crate::experiment::state::reports::FailureReport;
+use splitbrain_core::wording::CommandFailure;
 
 /// The result of a check. `V` describes a violation.
 #[must_use = "a result counts only once it is passed to `Experiment::conclude`"]
-pub enum CheckOutcome<V = Violation> {
+pub enum CheckOutcome<V = CheckViolation> {
     /// The check examined something, and found no violation.
     Held(Examined),
     /// The check found a violation that no fault explains.
     Violated(V),
     /// The check could neither confirm nor rule out a violation.
-    Undecided(Cause),
+    Undecided(UndecidedCause),
     /// The check makes no claim about this situation, for this reason.
     NotApplicable(String),
 }
@@ -59,12 +54,12 @@ impl<V> CheckOutcome<V> {
 
     /// Returns the result of a check that had nothing to examine.
     pub fn no_evidence(why: impl Into<String>) -> Self {
-        Self::Undecided(Cause::new(GapKind::NoEvidence, why))
+        Self::Undecided(UndecidedCause::new(GapKind::NoEvidence, why))
     }
 
     /// Returns the result of a check that could not rule out a violation.
     pub fn inconclusive(why: impl Into<String>) -> Self {
-        Self::Undecided(Cause::new(GapKind::Inconclusive, why))
+        Self::Undecided(UndecidedCause::new(GapKind::Inconclusive, why))
     }
 }
 
@@ -86,10 +81,10 @@ impl Examined {
 }
 
 /// A violation, in one of the forms in which commands describe it.
-pub enum Violation {
+pub enum CheckViolation {
     Command(CommandFailure),
     Problem(Box<Problem>),
-    /// A violated property of the whole run. The fields are those of [`FailureReport`].
+    /// A violated property of the whole run. The fields are those of `FailureReport`.
     Property {
         kind: FailureKind,
         text: String,
@@ -99,14 +94,14 @@ pub enum Violation {
 }
 
 /// Why a check is undecided.
-pub struct Cause {
+pub struct UndecidedCause {
     pub kind: GapKind,
     pub text: String,
-    visibility: Visibility,
+    pub(super) visibility: Visibility,
 }
 
 /// Where the cause of an undecided check appears.
-enum Visibility {
+pub(super) enum Visibility {
     Reports,
     /// Also in the transcript, which omits the remedy.
     Transcript {
@@ -114,7 +109,7 @@ enum Visibility {
     },
 }
 
-impl Cause {
+impl UndecidedCause {
     /// Creates a cause that changes no transcript.
     pub fn new(kind: GapKind, text: impl Into<String>) -> Self {
         Self { kind, text: text.into(), visibility: Visibility::Reports }
@@ -155,12 +150,16 @@ impl CheckLog {
         self.judgments
     }
 
+    pub(super) fn note_result(&mut self) {
+        self.results += 1;
+    }
+
     /// Remembers why a check was skipped that the script does not name, so that the user can be told.
     pub fn note_omission(&mut self, name: &'static str, reason: &str) {
         self.omissions.entry(name).or_insert_with(|| reason.to_owned());
     }
 
-    fn count(&mut self, name: &str, outcome: &CheckOutcome) {
+    pub(super) fn count(&mut self, name: &str, outcome: &CheckOutcome) {
         match outcome {
             CheckOutcome::Held(examined) => {
                 self.counts.held += 1;
@@ -176,54 +175,9 @@ impl CheckLog {
     }
 }
 
-impl Experiment {
-    /// Takes the result of the check `name`: counts it, and reports a violation or why the check is undecided.
-    pub fn conclude(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
-        self.reports.checks.results += 1;
-        if let CheckOutcome::Violated(Violation::Command(failure)) = &outcome
-            && self.is_explained_by_early_crash(failure)
-        {
-            let reason = "a server is down until the script reaches its `crash`".to_owned();
-            self.reports.checks.count(name, &CheckOutcome::NotApplicable(reason));
-        } else if !self.expects_failure() {
-            // After `!`, the check is `!` itself.
-            self.reports.checks.count(name, &outcome);
-        }
-        match outcome {
-            CheckOutcome::Held(examined) => {
-                log::debug!(target: SCRIPT, "t={} `{name}` held: {}", self.cluster.now(), examined.description);
-                Ok(())
-            }
-            CheckOutcome::Violated(violation) => self.report_violation(name, violation),
-            CheckOutcome::Undecided(cause) => self.report_cause(cause),
-            CheckOutcome::NotApplicable(reason) => {
-                log::debug!(target: SCRIPT, "t={} `{name}` was skipped: {reason}", self.cluster.now());
-                Ok(())
-            }
-        }
-    }
-
-    fn report_violation(&mut self, check: &str, violation: Violation) -> Result<(), RunError> {
-        match violation {
-            Violation::Command(failure) => self.report_finding(&failure),
-            Violation::Problem(problem) => self.report_problem(*problem),
-            Violation::Property { kind, text, frozen, problems } => {
-                self.report(FailureReport { check, kind, text, frozen, problems: &problems }, None)
-            }
-        }
-    }
-
-    fn report_cause(&mut self, Cause { kind, text, visibility }: Cause) -> Result<(), RunError> {
-        match visibility {
-            Visibility::Reports => self.report_gap(Gap::new(kind, Impact::Undecided, text)),
-            Visibility::Transcript { remedy } => self.warn_with_details(&RunWarning::Undecided(kind, text), remedy),
-        }
-    }
-}
-
 impl From<CommandFailure> for CheckOutcome {
     fn from(failure: CommandFailure) -> Self {
-        Self::Violated(Violation::Command(failure))
+        Self::Violated(CheckViolation::Command(failure))
     }
 }
 
@@ -234,7 +188,7 @@ mod tests {
     #[test]
     fn a_check_of_nothing_cannot_hold() {
         let outcome = CheckOutcome::<()>::held_for(0, "server").described_as("all is well".to_owned());
-        assert!(matches!(outcome, CheckOutcome::Undecided(Cause { kind: GapKind::NoEvidence, .. })));
+        assert!(matches!(outcome, CheckOutcome::Undecided(UndecidedCause { kind: GapKind::NoEvidence, .. })));
     }
 
     #[test]

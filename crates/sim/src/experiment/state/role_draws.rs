@@ -42,7 +42,7 @@ pub struct ServerCondition {
 /// How a new draw contradicts an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contradiction {
-    /// The same role stands for other servers.
+    /// One role stands for other servers than before.
     OtherServers,
     /// A majority and a minority share a server.
     Overlap,

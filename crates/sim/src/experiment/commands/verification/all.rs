@@ -12,7 +12,7 @@ use crate::experiment::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::experiment::commands::verification::{
     ALL, CHECKS, Judgment, MESSAGES, RunCheck, cause_in_transcript, conclude, verdict_line,
 };
-use crate::experiment::state::{Cause, CheckOutcome, Evidence, Experiment};
+use crate::experiment::state::{CheckOutcome, Evidence, Experiment, UndecidedCause};
 
 /// The results of the checks of one `verify all`.
 #[derive(Default)]
@@ -97,7 +97,7 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
 }
 
 /// Reports that the servers differed while a fault was active, although they converged once it was cleared.
-fn warn_of_late_convergence(experiment: &mut Experiment, cause: Cause) -> Result<(), RunError> {
+fn warn_of_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) -> Result<(), RunError> {
     let message = format!("{CONVERGED}: {}; they converged once `{PROGRESS}` had cleared the faults", cause.text);
     experiment.report_gap(Gap::warning(cause.kind, message))?;
     experiment.conclude(CONVERGED, CheckOutcome::NotApplicable(cause.text))

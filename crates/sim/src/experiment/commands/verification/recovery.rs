@@ -17,7 +17,7 @@ use crate::experiment::commands::stabilization::{
     Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree,
 };
 use crate::experiment::commands::verification::{Judgment, PropertyViolation};
-use crate::experiment::excuses::{Attempts, Excuse, has_distorted_timers, has_late_messages, link_excuse};
+use crate::experiment::excuses::{Excuse, FailedAttempts, has_distorted_timers, has_late_messages, link_excuse};
 use crate::experiment::execution::{restore_connections, settle};
 use crate::experiment::inspection::{Inspected, inspect, quoted};
 use crate::experiment::state::{Evidence, Experiment};
@@ -243,7 +243,7 @@ fn fault_during_check(experiment: &Experiment, begin: Time, nodes: &[NodeName]) 
         [false, true] => !is_apart(from, to),
         [false, false] => false,
     };
-    if let Some(excuse) = link_excuse(experiment, Attempts::Many, is_needed) {
+    if let Some(excuse) = link_excuse(experiment, FailedAttempts::Many, is_needed) {
         return Some(excuse);
     }
     if let Some(node) = nodes.iter().find(|node| has_distorted_timers(experiment, **node, begin)) {
