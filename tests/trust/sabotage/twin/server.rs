@@ -11,7 +11,7 @@ use std::{env, thread};
 
 use crate::bug::{has, shows};
 use crate::json::{array, field, items, unquoted};
-use crate::state::{State, error, is_update, request_id};
+use crate::state::{INVENTED, State, error, is_update, request_id};
 
 const LEADER: &str = "s1";
 /// The only server with the bugs of followers.
@@ -77,6 +77,19 @@ struct Server {
 
 fn data_directory() -> PathBuf {
     env::var_os("SPLITBRAIN_DATA").unwrap().into()
+}
+
+/// Serves the workloads that must stay available in a partition.
+fn respond_locally(request: &str) -> Option<String> {
+    let body = field(request, "body");
+    let is_late = field(body, "msg_id").parse().is_ok_and(|id: u32| id > 3);
+    match unquoted(field(body, "type")) {
+        "echo" if shows("invents-values") => Some(format!(r#""type":"echo_ok","echo":{INVENTED}"#)),
+        "echo" => Some(format!(r#""type":"echo_ok","echo":{}"#, field(body, "echo"))),
+        "generate" if is_late && shows("repeats-ids") => Some(r#""type":"generate_ok","id":1"#.to_owned()),
+        "generate" => Some(format!(r#""type":"generate_ok","id":{}"#, request_id(request))),
+        _ => None,
+    }
 }
 
 impl Server {
@@ -177,7 +190,8 @@ impl Server {
 
     fn replicate(&self) {
         for (name, Follower { length, .. }) in &self.followers {
-            let entries = array(&self.state.log[*length..]);
+            // The log of a broken follower can be the longer one.
+            let entries = array(self.state.log.get(*length..).unwrap_or_default());
             self.send(name, &format!(r#""type":"append","first":{length},"entries":{entries}"#));
         }
     }
@@ -209,7 +223,9 @@ impl Server {
         {
             return;
         }
-        if self.name == LEADER || shows("answers-alone") {
+        if let Some(response) = respond_locally(request) {
+            self.respond(request, &response);
+        } else if self.name == LEADER || shows("answers-alone") {
             if let Some(response) = self.decide(request) {
                 self.respond(request, &response);
             }

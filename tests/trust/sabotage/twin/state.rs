@@ -1,4 +1,4 @@
-//! The state machine of the store: it executes the requests of clients and of all workloads.
+//! The state machine of the store: it executes the requests that need the leader.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -8,7 +8,7 @@ use crate::chain;
 use crate::json::{array, field, items, pairs, unquoted};
 
 /// A value that no client writes.
-const INVENTED: &str = "1000000";
+pub const INVENTED: &str = "1000000";
 
 /// The result of a log. A request is a whole message, and a response is the fields of a body, without braces.
 #[derive(Default)]
@@ -31,7 +31,7 @@ pub fn error(code: u32) -> String {
 }
 
 pub fn is_update(body: &str) -> bool {
-    !["read", "echo", "topology", "poll", "list_committed_offsets"].contains(&unquoted(field(body, "type")))
+    !["read", "topology", "poll", "list_committed_offsets"].contains(&unquoted(field(body, "type")))
 }
 
 /// Returns what all copies of a request have in common.
@@ -61,10 +61,6 @@ impl State {
             "read" => self.read(key),
             "write" => Ok(self.write(key, field(body, "value"))),
             "cas" => self.compare_and_set(key, field(body, "from"), field(body, "to")),
-            "echo" if shows("invents-values") => Ok(format!(r#","echo":{INVENTED}"#)),
-            "echo" => Ok(format!(r#","echo":{}"#, field(body, "echo"))),
-            "generate" if self.log.len() > 5 && shows("repeats-ids") => Ok(r#","id":1"#.to_owned()),
-            "generate" => Ok(format!(r#","id":{}"#, self.log.len())),
             "topology" => Ok(String::new()),
             "broadcast" => Ok(self.add(field(body, "message"))),
             "add" if self.collection == "counter" => Ok(self.count(field(body, "delta"))),
