@@ -1,7 +1,7 @@
 //! Tests that the host's entries in a node's private directories have their real types, and that the originals are safe.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Command, Output};
 
 use tempfile::TempDir;
 use test_needs::needs;
@@ -57,6 +57,10 @@ impl Entries {
     }
 
     fn in_node(&self, host: Option<&str>, time: &str, options: &str, lines: &str) -> String {
+        String::from_utf8(self.run_in_node(host, time, options, lines).stdout).unwrap()
+    }
+
+    fn run_in_node(&self, host: Option<&str>, time: &str, options: &str, lines: &str) -> Output {
         let work = self.work.path();
         fs::write(work.join("lines.sh"), lines).unwrap();
         let script = format!(
@@ -66,7 +70,7 @@ impl Entries {
         let mut master = host.map_or_else(|| master_in(work), |host| master_on(host, work));
         let output = Run::begin(master.args(["--time", time]).env("TMPDIR", work), script).end();
         assert!(output.status.success(), "{lines}\n{}", golden(&output));
-        String::from_utf8(output.stdout).unwrap()
+        output
     }
 }
 
@@ -110,6 +114,27 @@ fn directories_in_shared_memory_are_treated_alike() {
     let original = entries.on_host(DESCRIBE);
     entries.in_node(None, "virtual", "-e", "cp -r $1 $2/copy; echo changed > $2/copy/top; rm -r $1; test ! -e $1");
     assert_eq!(entries.on_host(DESCRIBE), original);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_file_that_a_node_has_edited_in_place_survives_a_recursive_removal() {
+    let entries = Entries::new("/tmp");
+    entries.on_host("rm -r $1/*; echo one > $1/top");
+    entries.in_node(None, "virtual", "-e", "sed -i s/one/two/ $1/top; rm -r $1; test ! -e $1");
+    assert_eq!(entries.on_host("cat $1/top"), "two\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn new_files_that_stay_private_cause_a_warning() {
+    let entries = Entries::new("/tmp");
+    let warns = |lines| {
+        let output = entries.run_in_node(None, "virtual", "-e", lines);
+        String::from_utf8_lossy(&output.stderr).contains("private to the node")
+    };
+    assert!(warns("find $1 -name top -delete; echo new > $1/new"));
+    assert!(!warns("rm -r $1; mkdir $1; echo new > $1/new"));
 }
 
 #[needs(cc, ptrace)]

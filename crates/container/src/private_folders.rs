@@ -98,7 +98,8 @@ pub fn path_outside_node(path: &Path, nodes: &Path, project: &Path) -> PathBuf {
 pub(super) enum LinkStyle {
     /// For a supervised node, which never sees the links. A `.` in the target tells them from those that programs make.
     Marked,
-    /// For a node in real time. If it copies such a link, as `cp -r` does, the copy does not lead to the user's files.
+    /// For a node in real time. If `cp -r` copies such a link into a deeper directory, such as `{data}`, the copy does
+    /// not lead to the user's files. A copy in the same directory still does.
     Relative,
 }
 

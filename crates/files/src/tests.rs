@@ -108,6 +108,21 @@ fn an_append_during_the_syscall_of_a_node_is_noticed() {
 }
 
 #[test]
+fn a_change_by_another_program_survives_a_rename_by_the_node() {
+    let mut bench = Bench::new();
+    let [old, new] = ["file", "renamed"].map(|name| bench.project.join(name));
+    bench.append_by_node();
+    append(&old, "theirs\n");
+    let changes = [&old, &new].map(|path| bench.recorder.begin_entry_change(path).unwrap());
+    fs::rename(&old, &new).unwrap();
+    for change in changes {
+        bench.recorder.finish(change, u64::MAX);
+    }
+    assert_eq!(bench.undo(), Some(UndoObstacle::Unexplained("file".into())));
+    assert_eq!(fs::read_to_string(&new).unwrap(), "ours\ntheirs\n");
+}
+
+#[test]
 fn a_file_that_a_node_has_failed_to_create_is_not_its_own() {
     let mut bench = Bench::new();
     drop(bench.recorder.begin_entry_change(&bench.project.join("file")));

@@ -68,7 +68,10 @@ impl OutsideChanges {
             }
         }
         files.retain(|path, history| {
-            !is_node_entry(path, &nodes) && !FileVersion::are_equivalent(FileVersion::at(path), history.initial.version)
+            let differs = !FileVersion::are_equivalent(FileVersion::at(path), history.initial.version);
+            // A node may have renamed a file after another program wrote to it.
+            let has_moved_foreign_data = history.is_broken && history.latest.is_none();
+            !is_node_entry(path, &nodes) && (differs || has_moved_foreign_data)
         });
         Ok(Self { files, nodes, project })
     }
@@ -78,11 +81,14 @@ impl OutsideChanges {
     pub fn obstacle(&self, is_shared: bool) -> Option<UndoObstacle> {
         for (path, history) in &self.files {
             let shown = || path.strip_prefix(&self.project).unwrap_or(path).to_owned();
+            if history.is_broken {
+                return Some(UndoObstacle::Unexplained(shown()));
+            }
             let is_in_use = is_shared && !path.starts_with(&self.nodes);
             if is_in_use || !self.can_restore(path, &history.initial).unwrap_or(false) {
                 return Some(UndoObstacle::Irreversible(shown()));
             }
-            if history.is_broken || FileVersion::at(path) != history.latest {
+            if FileVersion::at(path) != history.latest {
                 return Some(UndoObstacle::Unexplained(shown()));
             }
         }

@@ -104,6 +104,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
         let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
+        let gaps = gaps.chain(supervisor.host_entries.unreported_gap.take().map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));

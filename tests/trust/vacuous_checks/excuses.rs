@@ -52,7 +52,7 @@ fn only_a_large_and_active_fault_makes_a_dead_cluster_undecided() {
 #[test]
 fn a_server_that_stops_responding_to_a_workload_is_a_failure_or_a_gap() {
     let run = |fault| run_with_mute_servers(&format!("workload echo time=2s\nwait 1s\nkill s1\nrestart s1\n{fault}"));
-    assert_says(&run("clock s1 rate 1.001"), 1, "s1 stopped responding");
+    assert_says(&run("clock s1 rate 1.1"), 1, "s1 stopped responding");
     assert_says(&run("clock s1 rate 0.1"), 0, "s1 did not respond to the last requests");
 }
 

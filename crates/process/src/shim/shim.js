@@ -61,12 +61,18 @@ function takeOver(ofNodes, handed) {
   }
 
   function sendOutput() {
-    let unsent = Buffer.concat(output);
+    const data = Buffer.concat(output);
     output = [];
     kept = 0;
+    writeAll(1, data);
+  }
+
+  /** Writes everything at once, also if a child process has made the shared pipe non-blocking. */
+  function writeAll(fd, data) {
+    let unsent = data;
     while (unsent.length > 0) {
       try {
-        unsent = unsent.subarray(writeSync(1, unsent));
+        unsent = unsent.subarray(writeSync(fd, unsent));
       } catch (error) {
         if (error.code !== 'EAGAIN') throw error;
       }
@@ -512,7 +518,7 @@ function takeOver(ofNodes, handed) {
   // Node.js would write to a full pipe later, in another step.
   const stderr = new Writable({
     write(chunk, _encoding, callback) {
-      for (let written = 0; written < chunk.length;) written += writeSync(2, chunk, written);
+      writeAll(2, chunk);
       callback();
     },
   });

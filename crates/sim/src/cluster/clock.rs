@@ -117,6 +117,8 @@ pub struct NodeClock {
     delay_of_timers: Span,
     /// When the clock will have made up for its jumps back.
     timers_delayed_until: Time,
+    /// The sum of the clock's jumps, in microseconds.
+    jumped: i64,
     /// The faults that have made the clock wrong, and when, as long as no step and no timer has depended on it.
     unseen: Vec<(TrackedFault, ClockFault, Time)>,
 }
@@ -126,7 +128,7 @@ pub struct NodeClock {
 pub struct ClockError {
     /// The rate of the clock.
     pub rate: ClockRate,
-    /// The distance of its time, or of its date, from the correct one.
+    /// How far jumps have moved its time or its date.
     pub offset: Span,
     /// When the clock will have made up for its jumps back.
     pub timers_delayed_until: Time,
@@ -145,11 +147,10 @@ impl NodeClock {
         self.clock.is_true() && self.date.offset == 0
     }
 
-    /// Returns how wrong the clock is at `master`.
+    /// Returns how wrong the clock is.
     #[must_use]
-    pub fn error(&self, master: Time) -> ClockError {
-        let time_offset = self.reading(master).0.abs_diff(master.0);
-        let offset = Span(time_offset.max(self.date.offset.unsigned_abs()));
+    pub fn error(&self) -> ClockError {
+        let offset = Span(self.jumped.unsigned_abs().max(self.date.offset.unsigned_abs()));
         ClockError { rate: self.clock.rate, offset, timers_delayed_until: self.timers_delayed_until }
     }
 
@@ -227,6 +228,7 @@ impl NodeClock {
         // A date that jumps back delays the timers that wait for a date.
         self.delay_of_timers = Span(delay.saturating_add_signed(date_before.offset - self.date.offset));
         if matches!(fault, ClockFault::Jump { .. }) {
+            self.jumped = self.jumped.saturating_add_unsigned(new_reading.0).saturating_sub_unsigned(old.0);
             self.timers_delayed_until = master + self.delay_of_timers;
         }
         if self.clock.rebased(master) == before && self.date == date_before {

@@ -110,7 +110,7 @@ pub fn has_distorted_timers(experiment: &Experiment, node: NodeName, since: Time
     !is_rate_tolerated || error.timers_delayed_until > since + timeout(experiment)
 }
 
-/// Returns whether the clock of a node is so far off that leases or certificates may have expired.
+/// Returns whether the clock of a node has jumped so far that leases or certificates may have expired.
 pub fn has_wrong_time(experiment: &Experiment, node: NodeName) -> bool {
     experiment.cluster.clock_error(node).is_some_and(|error| error.offset > timeout(experiment))
 }

@@ -60,6 +60,7 @@ impl Supervisor {
     }
 
     pub fn note_created(&mut self, key: HostInode) {
+        self.host_entries.note_created(key);
         if let Some(disk) = &mut self.disk {
             disk.notes.forget(key);
         }

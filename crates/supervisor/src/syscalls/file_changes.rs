@@ -102,7 +102,12 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         match replaced {
             Some(replaced) if file.as_ref().map(HostInode::of) == Some(HostInode::of(&replaced)) => return Ok(result),
             Some(exchanged) if is_exchange => supervisor.note_changed(&exchanged, |_, _| ()),
-            Some(replaced) => supervisor.note_unlinked(&replaced),
+            Some(replaced) => {
+                if let Some(file) = &file {
+                    supervisor.note_replacement(file, &replaced);
+                }
+                supervisor.note_unlinked(&replaced);
+            }
             None => {}
         }
         if let Some(file) = &file {
@@ -268,6 +273,9 @@ impl Supervisor {
     /// Notes that the kernel has created the file at a path.
     pub fn note_new_entry(&mut self, path: &HostPath) {
         let parent = path.parent_metadata();
+        if let Some(parent) = &parent {
+            self.warn_if_unfolded(parent);
+        }
         self.note_directories_changed(std::slice::from_ref(&parent));
         if let Ok(file) = &path.metadata() {
             self.note_created(HostInode::of(file));

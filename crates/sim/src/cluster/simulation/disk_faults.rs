@@ -105,7 +105,7 @@ impl SimulatedCluster {
     /// Returns how wrong the clock of this node is.
     #[must_use]
     pub fn clock_error(&self, name: NodeName) -> Option<ClockError> {
-        self.nodes.get(name).map(|node| node.clock.error(self.now))
+        self.nodes.get(name).map(|node| node.clock.error())
     }
 
     /// Returns whether a crash of this node is ordered for later.

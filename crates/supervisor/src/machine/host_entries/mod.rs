@@ -9,13 +9,14 @@
 
 pub mod state;
 
-use std::fs::{self, Permissions};
+use std::fs::{self, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 use splitbrain_container::host_link_target;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_disk::HostInode;
 
 use crate::action::errno_of;
@@ -45,13 +46,37 @@ impl Supervisor {
         Some(self.unfold_down_to(link, &below).and_then(|private| self.remove_private(&private, wants_directory)))
     }
 
+    /// Notes that a rename has put `file` in the place of `replaced`, whose protection it inherits.
+    pub fn note_replacement(&mut self, file: &Metadata, replaced: &Metadata) {
+        if !self.is_own_file(replaced) {
+            self.host_entries.replacements.insert(HostInode::of(file));
+        }
+    }
+
+    /// Warns once if a node adds to an unfolded directory, because the user would look for these files on the host.
+    pub fn warn_if_unfolded(&mut self, directory: &Metadata) {
+        let entries = &mut self.host_entries;
+        if entries.has_warned || !entries.unfolded.contains(&HostInode::of(directory)) {
+            return;
+        }
+        entries.has_warned = true;
+        let message = "a node has removed some of your files from a directory in /tmp or /dev/shm, and then added others; \
+                       all these changes are private to the node, so empty the directory before the run";
+        entries.unreported_gap = Some(Gap::warning(GapKind::Other, message));
+    }
+
+    fn is_own_file(&self, file: &Metadata) -> bool {
+        let inode = HostInode::of(file);
+        self.inodes.was_created(inode) && !self.host_entries.replacements.contains(&inode)
+    }
+
     /// Returns the link through which the node has inspected a directory above an entry, and the rest of the entry's path.
     fn protecting_link(&self, entry: &Path) -> Option<(PathBuf, PathBuf)> {
         if self.host_entries.inspected.is_empty() {
             return None;
         }
         let entry = in_real_directory(entry)?;
-        let is_own = self.inodes.was_created(HostInode::of(&entry.symlink_metadata().ok()?));
+        let is_own = self.is_own_file(&entry.symlink_metadata().ok()?);
         let mut found = None;
         for (link, below) in self.host_entries.inspected_above(&entry) {
             if below.as_os_str().is_empty() {

@@ -5,6 +5,7 @@ use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
+use splitbrain_core::gap::Gap;
 use splitbrain_disk::HostInode;
 
 use crate::arch;
@@ -18,6 +19,11 @@ pub struct HostEntries {
     /// The last lookup, if it was an inspection. It counts only if the next one is no part of a `realpath`.
     latest: Option<Inspection>,
     pub(super) unfolded: BTreeSet<HostInode>,
+    /// Files that the node has created, but that have replaced one of the user's, as with `sed -i`.
+    pub(super) replacements: BTreeSet<HostInode>,
+    /// Whether the user has been told that new files in an unfolded directory stay private.
+    pub(super) has_warned: bool,
+    pub unreported_gap: Option<Gap>,
 }
 
 struct Inspection {
@@ -56,6 +62,11 @@ impl HostEntries {
         {
             self.latest = Some(Inspection { given: given.to_vec(), original, link });
         }
+    }
+
+    /// Notes that an inode now belongs to a new file.
+    pub fn note_created(&mut self, file: HostInode) {
+        self.replacements.remove(&file);
     }
 
     pub(super) fn is_unfolded(&self, path: &Path) -> bool {

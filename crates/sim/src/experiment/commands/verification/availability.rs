@@ -11,7 +11,7 @@ use splitbrain_core::trace::FailureKind;
 use splitbrain_protocols::Consistency;
 
 use crate::cluster::{RequestKinds, RunError};
-use crate::experiment::commands::verification::recovery::{ask_clients, limit_of_elections};
+use crate::experiment::commands::verification::recovery::{FailedProbe, ask_clients, limit_of_elections};
 use crate::experiment::commands::verification::{Judgment, PropertyViolation};
 use crate::experiment::excuses::has_late_messages;
 use crate::experiment::inspection::names;
@@ -39,7 +39,7 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
         let deadline = experiment.cluster.now() + limit;
-        if let Some((operation, violation)) = ask_clients(experiment, &[*client], deadline)? {
+        if let Some(FailedProbe { operation, text: violation, .. }) = ask_clients(experiment, &[*client], deadline)? {
             let group = names(group);
             let text =
                 format!("{violation} (time limit: {limit}), although a majority ({group}) is running and connected");

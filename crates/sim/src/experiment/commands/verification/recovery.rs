@@ -201,9 +201,13 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
     if clients.is_empty() {
         return Ok(Judgment::no_evidence("there is no client to send requests"));
     }
-    if let Some((operation, violation)) = ask_clients(experiment, &clients, begin + limit)? {
-        let reason = format!("{violation} (time limit: {limit})");
+    if let Some(FailedProbe { operation, text, has_wrong_value }) = ask_clients(experiment, &clients, begin + limit)? {
+        let reason = format!("{text} (time limit: {limit})");
         let violation = PropertyViolation::of_kind(reason.clone(), |_| FailureKind::FailedProbe { reason, operation });
+        // Faults can delay a response, but must not falsify it.
+        if has_wrong_value && experiment.consistency() == Consistency::Consensus {
+            return Ok(violation.into());
+        }
         return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation));
     }
     let took = Time(0) + (experiment.cluster.now() - begin);
@@ -266,13 +270,21 @@ fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) ->
     (experiment.members().len() > experiment.servers.len()).then_some(Excuse::MissingMembers)
 }
 
+/// An operation of [`ask_clients`] that did not get the right response.
+pub(super) struct FailedProbe {
+    pub operation: String,
+    /// The operation, and what is wrong with its response.
+    pub text: String,
+    pub has_wrong_value: bool,
+}
+
 /// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at
-/// `deadline`, and what is wrong with it.
+/// `deadline`.
 pub(super) fn ask_clients(
     experiment: &mut Experiment,
     clients: &[NodeName],
     deadline: Time,
-) -> Result<Option<(String, String)>, RunError> {
+) -> Result<Option<FailedProbe>, RunError> {
     experiment.repetitions.progress_checks += 1;
     let value = Value::text(&experiment.repetitions.progress_checks.to_string());
     let key = |client: &NodeName| Value::text(&format!("verify/{client}"));
@@ -299,7 +311,8 @@ pub(super) fn ask_clients(
             if let Some(violation) = violation {
                 let operation = operation(client).to_string();
                 let text = format!("`{operation}` from {client} {violation}");
-                return Ok(Some((operation, text)));
+                let has_wrong_value = matches!(completion, Some(Completion::Ok(_)));
+                return Ok(Some(FailedProbe { operation, text, has_wrong_value }));
             }
         }
     }
