@@ -204,13 +204,13 @@ mod tests {
     #[test]
     fn a_bridge_hears_both_halves_and_they_each_other_only_through_it() {
         let bridge = Partition::bridge(&servers(5));
-        assert_eq!(bridge.text, "s1 s2 | s4 s5, s3 with both");
+        assert_eq!(bridge.sides.to_string(), "s1 s2 | s4 s5, s3 with both");
         assert_each_link_once(&bridge, 5);
         let expected = [(1, 4), (1, 5), (2, 4), (2, 5), (4, 1), (4, 2), (5, 1), (5, 2)];
         assert_eq!(bridge.cuts, expected.into_iter().map(|(from, to)| (S(from), S(to))).collect());
         let (three, two) = (Partition::bridge(&servers(3)), Partition::bridge(&servers(2)));
-        assert_eq!((three.text.as_str(), three.cuts.len()), ("s1 | s3, s2 with both", 2));
-        assert_eq!((two.text.as_str(), two.cuts.len()), ("s1 s2", 0));
+        assert_eq!((three.sides.to_string().as_str(), three.cuts.len()), ("s1 | s3, s2 with both", 2));
+        assert_eq!((two.sides.to_string().as_str(), two.cuts.len()), ("s1 s2", 0));
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
         let all = [S(1), S(2), S(3), S(4), named, unnamed];
         let groups = [vec![S(1), named], vec![S(2), S(3)]];
         let division = Partition::into_groups(&groups, &all);
-        assert_eq!(division.text, "s1 c8 | s2 s3 | s4");
+        assert_eq!(division.sides.to_string(), "s1 c8 | s2 s3 | s4");
         assert!(division.mends.contains(&(named, S(1))) && division.cuts.contains(&(S(2), named)));
         assert!(division.cuts.contains(&(S(4), S(1))) && division.mends.contains(&(S(3), S(2))));
         let touches_unnamed = |&(from, to): &LinkEnds| from == unnamed || to == unnamed;
