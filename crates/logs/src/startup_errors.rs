@@ -4,11 +4,11 @@
 //! meant: that may be the very failure that a test expects.
 
 /// Parts of the errors, each with the program that prints it.
-const PHRASES: [&str; 25] = [
+const PHRASES: [&str; 26] = [
     // dash, about its script. Errors of the script's own commands have a line number above 0.
     "sh: 0: cannot open ",
     "sh: 0: Can't open ",
-    ": Syntax error: ",
+    ": .: cannot open ",
     // bash, BusyBox and zsh
     ": syntax error near unexpected token",
     ": syntax error: unexpected end of file",
@@ -16,9 +16,7 @@ const PHRASES: [&str; 25] = [
     "zsh: can't open input file",
     // Python and pytest
     ": can't open file '",
-    ": No module named ",
     ": Error while finding module specification for ",
-    "ImportError: ",
     "ERROR: file or directory not found: ",
     // Node.js
     "Cannot find module '",
@@ -27,6 +25,10 @@ const PHRASES: [&str; 25] = [
     " (LoadError)",
     "Can't open perl script ",
     " in @INC ",
+    " aborted due to compilation errors.",
+    // awk and sed
+    "cannot open source file ",
+    "sed: couldn't open file ",
     // Java
     "Could not find or load main class ",
     "Unable to access jarfile ",
@@ -43,12 +45,37 @@ const PHRASES: [&str; 25] = [
 /// Returns whether the output of a failed command says that its script, or a module of it, could not be loaded.
 #[must_use]
 pub fn has_startup_error(output: &str) -> bool {
-    output.lines().any(is_startup_error) || has_python_syntax_error(output)
+    let last_line = output.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+    output.lines().any(is_startup_error) || is_fatal_error(last_line) || has_python_syntax_error(output)
+}
+
+/// Returns whether a line is an error that counts only at the end of the output, since a script can go on without an
+/// optional module or program.
+fn is_fatal_error(line: &str) -> bool {
+    if line.starts_with("ImportError: ") || line.contains(": No module named ") {
+        return true;
+    }
+    let Some(message) = message_of_shell(line) else { return false };
+    message.starts_with("Syntax error: ")
+        || message.starts_with("cd: ")
+        || message.ends_with(": not found")
+        || message.ends_with(": command not found")
+}
+
+/// Returns the text after `SCRIPT: 3: ` of dash, or after `SCRIPT: line 3: ` of bash.
+fn message_of_shell(line: &str) -> Option<&str> {
+    let (script, rest) = line.split_once(": ")?;
+    let (place, message) = rest.split_once(": ")?;
+    let number = place.strip_prefix("line ").unwrap_or(place);
+    let is_from_shell = !script.contains(' ') && number.parse::<u32>().is_ok();
+    is_from_shell.then_some(message)
 }
 
 fn is_startup_error(line: &str) -> bool {
     let is_missing_go_file = line.starts_with("stat ") && line.ends_with(".go: no such file or directory");
-    is_missing_go_file || PHRASES.iter().any(|phrase| line.contains(phrase))
+    // mawk has one message for programs and data files.
+    let is_missing_awk_file = line.starts_with("awk: cannot open ") && line.contains(".awk");
+    is_missing_go_file || is_missing_awk_file || PHRASES.iter().any(|phrase| line.contains(phrase))
 }
 
 /// Only errors in a script come without a traceback. Node.js has a `SyntaxError` for invalid JSON too.
@@ -75,6 +102,11 @@ mod tests {
             "Can't open perl script \"probe.pl\": No such file or directory\n",
             "Error: Could not find or load main class Probe\n",
             "stat probe.go: no such file or directory\n",
+            "sh: 1: .: cannot open ./probe.sh: No such file\n",
+            "sh: 1: cd: can't cd to tests\n",
+            "probe.sh: 1: nosuchtool: not found\n",
+            "probe.sh: line 1: nosuchtool: command not found\n",
+            "sed: couldn't open file probe.sed: No such file or directory\n",
         ] {
             assert!(has_startup_error(output), "{output}");
         }
@@ -88,6 +120,8 @@ mod tests {
             "probe.sh: 1: cannot open /data/state: No such file\n",
             "Traceback (most recent call last):\nFileNotFoundError: [Errno 2] No such file or directory: 'state'\n",
             "SyntaxError: Unexpected end of JSON input\n    at JSON.parse (<anonymous>)\n",
+            "ERROR 1064: Syntax error: near SELEC\n",
+            "ImportError: optional speedups are missing\nwrite refused\n",
             "ERROR:  syntax error at or near \"x\"\n",
         ] {
             assert!(!has_startup_error(output), "{output}");

@@ -65,8 +65,10 @@ impl DoubtfulWords {
 
     /// Checks a key or value without quotes for any `$name`.
     pub(super) fn look_for_parameters(&mut self, word: &str, line: &SourceLine<'_>, known: &KnownNames) {
-        // Names in capitals are left to the shell, as in scripts with parameters.
-        let is_doubtful = |name: &&str| known.servers.contains_key(*name) || name.contains(char::is_lowercase);
+        // Names in capitals are left to the shell, and `Outer$Inner` and password hashes such as `$2a$10$abc` are data.
+        let is_hash = word.split('$').skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
+        let looks_like_parameter = |name: &str| name.starts_with(char::is_lowercase) && !is_hash;
+        let is_doubtful = |name: &&str| known.servers.contains_key(*name) || looks_like_parameter(name);
         match unreplaced_names(word, known).find(is_doubtful) {
             Some(name) if !known.servers.contains_key(name) => {
                 let warning = format!(

@@ -171,7 +171,9 @@ fn describe_contradiction(old: &RoleDraw, new: &RoleDraw, how: Contradiction) ->
     match how {
         Contradiction::OtherServers => {
             let role = old.role.word();
-            format!("{now}, and is not {before}; name the servers once with `let NAME = {role}`, and use the name")
+            let remedy = format!("if you mean those, write `let NAME = {role}` before the earlier line, and use NAME");
+            let others = if old.role == Role::Follower { "; `followers` stands for all live ones" } else { "" };
+            format!("{now}, and is not {before}; {remedy}{others}")
         }
         Contradiction::Overlap => {
             format!("{now}, and overlaps {before}; roles of different lines are independent, so list the servers")

@@ -247,6 +247,10 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
                 let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
                 experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
             }
+            if check.name == recovery::CONVERGED && !examined.is_sufficient() {
+                let message = "`verify converged` compared no two servers; heal the network and restart servers first";
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            }
             let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
             Judgment::Held(examined).described_as(description)
         }

@@ -58,10 +58,11 @@ impl EndedCommand {
     /// Returns whether the launcher, a shell or an interpreter could not load the program, so that its failure says nothing.
     pub fn was_not_found(&self) -> bool {
         const NOT_FOUND_BY_SHELL: i32 = 127;
+        const NOT_EXECUTABLE: i32 = 126;
         match self.end {
             CommandEnd::Exited(0) | CommandEnd::TimedOut(_) | CommandEnd::NodeDied => false,
             // `command -v` exits with this code too, but prints nothing.
-            CommandEnd::Exited(NOT_FOUND_BY_SHELL) => !self.output.is_empty(),
+            CommandEnd::Exited(NOT_FOUND_BY_SHELL | NOT_EXECUTABLE) => !self.output.is_empty(),
             CommandEnd::Exited(_) => self.output.starts_with(NOT_STARTED) || has_startup_error(&self.output),
         }
     }

@@ -107,10 +107,9 @@ fn seem_related(old: &RoleDraw, new: &RoleDraw, condition: impl Fn(NodeName) -> 
     match (&old.purpose, &new.purpose) {
         // Also after the fault is cleared: the usual check is that its victim has caught up.
         (Fault(_) | Input, Check) => true,
-        (Fault(_), Other | Input) => old.role != Role::Random && is_fault_active && all_run(old),
+        (Fault(_), Other | Input) => old.role != Role::Random && all_run(old),
         // Once the servers of a name or a fault are down, the role can only mean other ones.
-        (Name(_), Check) => all_run(old),
-        (Fault(_), Name(_)) => is_fault_active && all_run(old),
+        (Name(_), Check) | (Fault(_), Name(_)) => all_run(old),
         (Name(_), Name(_)) => old.role != new.role,
         // Several faults of single servers are meant to hit different ones, and `restart` cannot choose freely.
         (Name(_), Fault(_)) => are_sides && all_run(new),

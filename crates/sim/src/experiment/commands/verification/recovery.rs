@@ -82,7 +82,9 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     let sizes: Vec<_> = components.iter().map(|component| component.servers().len().to_string()).collect();
     let groups = counted(components.len() as u64, "connected group");
     let description = format!("{groups}, of {} servers", sizes.join(" and "));
-    Ok(Judgment::held_for(components.len(), "group").described_as(description))
+    let held = Judgment::held_for(components.len(), "group").described_as(description);
+    let are_all_apart = experiment.servers.len() > 1 && components.iter().all(|group| group.servers().len() == 1);
+    Ok(if are_all_apart { held.insufficient() } else { held })
 }
 
 /// Returns a key whose value at a connected group of servers is older than a write that one of them has acknowledged.
