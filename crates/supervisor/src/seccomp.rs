@@ -165,8 +165,10 @@ mod tests {
         let filter = compile(WITH_NETWORK);
         let fcntl =
             |command: i32, flags: i32| run(&filter, libc::SYS_fcntl, [3, command as u64, flags as u64, 0, 0, 0]);
-        assert_eq!(fcntl(libc::F_SETFL, libc::O_NONBLOCK), SECCOMP_RET_ALLOW);
-        assert_eq!(fcntl(libc::F_SETFL, libc::O_DIRECT), SECCOMP_RET_TRACE);
+        assert_eq!(fcntl(libc::F_SETFL, libc::O_APPEND | libc::O_NONBLOCK), SECCOMP_RET_ALLOW);
+        // Captured output must keep `O_APPEND`.
+        assert_eq!(fcntl(libc::F_SETFL, libc::O_NONBLOCK), SECCOMP_RET_TRACE);
+        assert_eq!(fcntl(libc::F_SETFL, libc::O_APPEND | libc::O_DIRECT), SECCOMP_RET_TRACE);
         assert_eq!(fcntl(libc::F_GETFL, libc::O_DIRECT), SECCOMP_RET_ALLOW);
         assert_eq!(fcntl(libc::F_SETLKW, 0), SECCOMP_RET_TRACE);
     }

@@ -401,7 +401,8 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.problems.insert(0, Problem::from(text).identified_as(frozen));
     }
     // An adapter that has never had an answer for us may be broken itself, so it proves nothing about the servers.
-    let is_silence_unproven = are_adapters_hindered(experiment, &run.client_nodes)
+    let adapter_excuse = hindrance_of_adapters(experiment, &run.client_nodes);
+    let is_silence_unproven = adapter_excuse.is_some()
         || run.clients.iter().any(|client| has_lost_access(experiment, &run, client.server))
         || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown);
     if is_silence_unproven {
@@ -411,7 +412,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let is_inconclusive = !report.unknown.is_empty();
     let excuse_of = |server: NodeName| {
         let damaged = || damaged_disk(experiment, &*run.workload, server).map(Excuse::DamagedDisk);
-        hindrance(experiment, &run, server).or_else(damaged)
+        hindrance(experiment, &run, server).or_else(damaged).or(adapter_excuse)
     };
     let is_excused = |server: &NodeName| is_silence_unproven || excuse_of(*server).is_some();
     if report.problems.is_empty() {
@@ -572,11 +573,12 @@ fn hindrance(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Op
         .or_else(|| has_late_messages(experiment).then_some(Excuse::LateMessages))
 }
 
-/// Returns whether a fault may keep the adapters at these client nodes from answering.
-fn are_adapters_hindered(experiment: &Experiment, nodes: &[NodeName]) -> bool {
-    nodes.iter().any(|node| !experiment.cluster.is_running(*node))
-        || link_excuse(experiment, FailedAttempts::One, |from, to| nodes.contains(&from) || nodes.contains(&to))
-            .is_some()
+/// Returns a fault that may keep the adapters at these client nodes from answering.
+fn hindrance_of_adapters(experiment: &Experiment, nodes: &[NodeName]) -> Option<Excuse> {
+    if let Some(node) = nodes.iter().find(|node| !experiment.cluster.is_running(**node)) {
+        return Some(Excuse::NotRunning(*node));
+    }
+    link_excuse(experiment, FailedAttempts::One, |from, to| nodes.contains(&from) || nodes.contains(&to))
 }
 
 /// Returns a server whose damaged disk may keep `server` from answering this workload. No command undoes such damage.
@@ -589,7 +591,7 @@ fn damaged_disk(experiment: &Experiment, workload: &dyn Workload, server: NodeNa
 /// Returns what the script has done that may explain the violations of a workload.
 fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<Item = String> {
     let servers = || run.clients.iter().map(|client| client.server);
-    let has_faults = are_adapters_hindered(experiment, &run.client_nodes)
+    let has_faults = hindrance_of_adapters(experiment, &run.client_nodes).is_some()
         || servers().any(|server| hindrance(experiment, run, server).is_some());
     let faults = has_faults
         .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
