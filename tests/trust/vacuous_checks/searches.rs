@@ -34,15 +34,18 @@ fn a_workload_that_succeeds_during_the_faults_is_judged() {
 #[test]
 #[ignore = "slow"]
 fn every_check_after_the_faults_is_a_judgment() {
-    let start = "cluster servers=1 clients=1\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n";
-    for (line, code) in [
-        ("expect get c1 x == 1 within 10s", 0),
-        ("must get c1 x", 0),
-        ("! get c1 y", 0),
-        ("stabilize", 0),
-        ("get c1 x", 5),
-        ("snapshot end", 5),
+    for (protocol, line, code) in [
+        ("gossip", "expect get c1 x == 1 within 10s", 0),
+        ("gossip", "must get c1 x", 0),
+        ("gossip", "! get c1 y", 0),
+        ("raft", "stabilize", 0),
+        // Under gossip, one server is compared with nothing.
+        ("gossip", "stabilize", 5),
+        ("gossip", "get c1 x", 5),
+        ("gossip", "snapshot end", 5),
     ] {
+        let start =
+            format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n");
         let directory = Directory::with_script(&format!("{start}{line}\n"));
         assert_says(&directory.master("explore --script s.txt --seeds 1 --faults network"), code, "found: 0");
     }
