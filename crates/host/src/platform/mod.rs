@@ -30,6 +30,7 @@ pub const LOCALE: &str = if cfg!(target_os = "macos") { "en_US.UTF-8" } else { "
 /// The flag with which a file is read without a change of its access time, if there is one.
 #[cfg(target_os = "linux")]
 pub const NO_ATIME: Option<OFlags> = Some(OFlags::NOATIME);
+/// Other systems have no such flag.
 #[cfg(not(target_os = "linux"))]
 pub const NO_ATIME: Option<OFlags> = None;
 
