@@ -7,7 +7,7 @@
 //! | changes outside the run, which a rerun must undo | `recorder.rs` | `journal.rs` | `undo.rs` |
 //! | files moved into directories that end with the run | `removals.rs` | `original_file.rs` | `originals.rs` recognizes them, and `moved_files.rs` saves them |
 //!
-//! Only `undo.rs` changes a file of the user's, and only if the journal explains every change of that file.
+//! Only `undo.rs` changes a user's file, and only if the journal explains every change of that file.
 //!
 //! Deliberately missing: protection from the nodes' own writes, which reach the user's files as they would without
 //! splitbrain.

@@ -166,7 +166,7 @@ fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
 }
 
 fn describe_contradiction(old: &RoleDraw, new: &RoleDraw, how: Contradiction) -> String {
-    let now = format!("`{}` is drawn anew, as {}", new.role.word(), names(&new.servers));
+    let now = format!("`{}` is chosen again at random, as {}", new.role.word(), names(&new.servers));
     let before = format!("the `{}` of line {} ({})", old.role.word(), old.line, names(&old.servers));
     match how {
         Contradiction::OtherServers => {

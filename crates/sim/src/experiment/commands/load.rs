@@ -56,7 +56,8 @@ impl Command for SetLoad {
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
             return experiment.conclude("load", outcome);
         }
-        let (now, timeout) = (experiment.cluster.now(), request_timeout(experiment));
+        let now = experiment.cluster.now();
+        let timeout = request_timeout(experiment);
         experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
         Ok(())
     }

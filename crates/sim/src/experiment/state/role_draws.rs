@@ -1,6 +1,6 @@
-//! Remembers which servers random roles have stood for, and notices a new draw that a reader would mistake for an old one.
+//! Remembers which servers random roles have chosen, and notices a choice that a reader would confuse with an earlier one.
 //!
-//! Each command draws its roles anew. So after `isolate follower`, `expect store follower …` may check a server that
+//! Each command chooses its servers again. So after `isolate follower`, `expect store follower …` may check a server that
 //! was never isolated, and a `majority` may overlap the `minority` of another line.
 //!
 //! Deliberately missing: better draws. Golden files depend on the released ones.
