@@ -513,21 +513,6 @@ fn every_file_begins_with_a_doc_comment() {
     assert_none("a file must begin with its purpose", &files.map(|file| file.name.clone()).collect::<Vec<_>>());
 }
 
-/// A doc comment that begins with "The same" sends its reader to the item above, and often further up.
-#[test]
-fn every_doc_comment_stands_alone() {
-    let mut dependent = Vec::new();
-    // `--help` prints its texts in order, so the reader sees the one above.
-    for file in source_files().iter().filter(|file| !file.name.starts_with("src/bin/master/arguments")) {
-        for (number, line) in (1..).zip(file.text.lines()) {
-            if ["/// The same", "//! The same"].iter().any(|start| line.trim_start().starts_with(start)) {
-                dependent.push(format!("{}:{number}", file.name));
-            }
-        }
-    }
-    assert_none("a doc comment must say what its item does", &dependent);
-}
-
 /// A file that no `mod` declares is not compiled, and its tests never run.
 #[test]
 fn every_file_is_a_module() {

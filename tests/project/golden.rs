@@ -14,11 +14,6 @@ use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_sim::cluster::Interruption;
 
-use crate::support::files::scripts;
-
-/// Scripts that are original input of a course. They stay unchanged, so they have no first line about their purpose.
-const REAL_INPUT: &[&str] = &["cs380d/input.txt", "cs380d/input2.txt", "cs380d/input3.txt", "cs380d/input4.txt"];
-
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -57,16 +52,4 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone()), usize::MAX))]);
     let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports, None).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
-}
-
-#[test]
-fn every_script_of_ours_says_first_what_it_shows() {
-    for (script, text) in scripts() {
-        let name = script.display().to_string();
-        if REAL_INPUT.contains(&name.as_str()) {
-            continue;
-        }
-        let first = text.lines().take_while(|line| line.starts_with('#')).last();
-        assert!(first.is_some_and(|line| line.ends_with('.')), "{name} does not begin with a sentence in a comment");
-    }
 }

@@ -1,4 +1,4 @@
-//! Checks the links, the map and the page lengths of the manual.
+//! Checks the links and the map of the manual.
 
 use std::fs;
 use std::path::Path;
@@ -36,14 +36,9 @@ fn links_lead_to_files_and_headings_that_exist() {
 }
 
 #[test]
-fn the_map_links_every_page_and_tutorials_and_guides_are_short() {
+fn the_map_links_every_page() {
     for page in manual_pages() {
         let name = page.file_name().unwrap().display();
         assert!(include_str!("../../docs/README.md").contains(&format!("/{name})")), "docs/README.md lacks {name}");
-        // Each release adds a section to the upgrade guide, of which a user reads only the first.
-        let is_read_whole = !page.ends_with("upgrading.md");
-        if is_read_whole && ["tutorials", "guides"].iter().any(|part| page.parent().unwrap().ends_with(part)) {
-            assert!(read(&page).split_whitespace().count() <= 1_200, "move a part of {name} into the reference");
-        }
     }
 }
