@@ -148,11 +148,54 @@ fn writes_and_single_removals_still_reach_the_host() {
     }
 }
 
+/// Copies `$1` in several ways to the directories `$2`, `/tmp` and `/run`, and writes to each copy.
+const COPIERS: &str = "\
+for to in $2 /tmp /run; do
+  cp -r $1 $to/own-r; cp -a $1 $to/own-a
+  mkdir $to/own-t; tar -cC ${1%/*} ${1##*/} | tar -xC $to/own-t
+  for copy in $to/own-r $to/own-a $to/own-t/${1##*/}; do
+    grep -q two $copy/a/b/c/d/e/deep; test $(readlink $copy/link) = top
+    echo changed > $copy/top; rm $copy/a/b/c/d/e/deep
+  done
+done
+mv $1 /run/own-m; echo changed > /run/own-m/top
+";
+
+#[needs(tar, namespaces, tun)]
+#[test]
+fn in_real_time_a_copied_link_becomes_a_copy() {
+    let entries = Entries::new("/tmp");
+    let original = entries.on_host(DESCRIBE);
+    let file = "cp -a $1.file /tmp/own-f; echo changed > /tmp/own-f";
+    entries.in_node(None, "wall", "-e", &format!("{COPIERS}{file}"));
+    assert_eq!(entries.on_host(DESCRIBE), original);
+}
+
 #[needs(namespaces, tun)]
 #[test]
-fn in_real_time_a_copied_link_does_not_lead_to_the_original() {
+fn in_real_time_a_link_that_a_program_asks_for_stays_a_link() {
     let entries = Entries::new("/tmp");
-    let lines = "cp -r $1 $2/link; test ! -e $2/link; cp -r $1/. $2/copy; rm -rf $1; cat $2/copy/top";
-    assert_eq!(entries.in_node(None, "wall", "-e", lines), "one\n");
-    assert!(entries.directory.path().join("top").exists());
+    let lines = "ln -s $1 /tmp/own-1; ln -sr $1 /tmp/own-2; echo 1 > /tmp/own-1/top; echo 2 >> /tmp/own-2/top";
+    entries.in_node(None, "wall", "-e", lines);
+    assert_eq!(entries.on_host("cat $1/top"), "1\n2\n");
+}
+
+#[needs(cc, tar, ptrace)]
+#[test]
+fn a_copied_link_in_the_copy_of_the_project_becomes_a_copy() {
+    let project = tempfile::tempdir().unwrap();
+    let in_project = |lines: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", lines, "sh", "./.seed"]).current_dir(&project).output().unwrap().stdout
+    };
+    in_project(PREPARE);
+    fs::write(project.path().join("copy.sh"), COPIERS).unwrap();
+    let original = in_project(DESCRIBE);
+    let script = "run \"sleep 1000\" network=localhost\ncluster servers=1\nexec s1 \"sh -e copy.sh ./.seed {data}\"\n\
+                  exec s1 \"sync\"\ncrash s1\nrestart s1\nexec s1 \"grep -q changed own-r/top\"\n";
+    for mut master in [master_in(project.path()), master_on("docker", project.path())] {
+        let output = Run::begin(&mut master, script).end();
+        assert!(output.status.success(), "{}", golden(&output));
+        assert_eq!(in_project(DESCRIBE), original);
+    }
 }

@@ -7,7 +7,8 @@
 //! sockets.
 //!
 //! A link costs one syscall, and removing it cannot harm the original, which is not true of a mount. A supervisor shows
-//! the originals in place of the links.
+//! the originals in place of the links. Without one, a program that copies a link gets a
+//! [copy of the original](crate::linked_originals).
 //!
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run
 //! changes that file, as it does everywhere else on the host.
@@ -16,13 +17,16 @@ use std::ffi::OsStr;
 use std::fs::{DirBuilder, DirEntry, Metadata, Permissions};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use crate::config::RawPath;
 
 /// Where a node finds the directories of the host that the private ones cover.
 pub(super) const MACHINE: &str = "/run/splitbrain";
+
+/// A second name of [`MACHINE`] in real time. Only our links use it, because `realpath` resolves it.
+pub(super) const MACHINE_ALIAS: &str = "/run/splitbrain/host";
 
 /// Where a node in virtual time finds the directory of all nodes. The path is the same in each run, since programs
 /// write that of their data into logs and messages.
@@ -98,8 +102,8 @@ pub fn path_outside_node(path: &Path, nodes: &Path, project: &Path) -> PathBuf {
 pub(super) enum LinkStyle {
     /// For a supervised node, which never sees the links. A `.` in the target tells them from those that programs make.
     Marked,
-    /// For a node in real time. If `cp -r` copies such a link into a deeper directory, such as `{data}`, the copy does
-    /// not lead to the user's files. A copy in the same directory still does.
+    /// For a node in real time. Where copies of the link cannot be intercepted, at least one in a deeper directory, such
+    /// as `{data}`, does not lead to the user's files.
     Relative,
 }
 
@@ -110,10 +114,20 @@ impl LinkStyle {
             Self::Marked => directory.join(".").join(name),
             Self::Relative => {
                 let to_root = folder.iter().skip(1).map(|_| OsStr::new(".."));
-                to_root.chain(directory.iter().skip(1)).chain([name]).collect()
+                let alias = Path::new(MACHINE_ALIAS).iter().skip(1);
+                to_root.chain(alias).chain(directory.file_name()).chain([name]).collect()
             }
         }
     }
+}
+
+/// Returns the entry of the host for which a link with this target stands in real time. A program that copies the link
+/// may have made its target absolute.
+pub(super) fn original_of_relative_link(target: &Path) -> Option<PathBuf> {
+    let names = target.components().skip_while(|part| !matches!(part, Component::Normal(_)));
+    let absolute: PathBuf = [Component::RootDir].into_iter().chain(names).collect();
+    let directory = absolute.parent()?;
+    (directory.parent()? == Path::new(MACHINE_ALIAS)).then_some(absolute)
 }
 
 /// Returns the target of the symbolic link at a path, if that stands for an entry of the host in a supervised node.

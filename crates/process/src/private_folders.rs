@@ -51,6 +51,7 @@ impl PrivateFolders<'_> {
                 hosts,
                 output_directory,
                 project_directory,
+                copied_project: _,
                 working_directory,
                 access,
             } = network;

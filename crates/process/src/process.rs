@@ -596,6 +596,7 @@ impl Processes {
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),
             project_directory: self.prepare_project(name, program)?,
+            copied_project: self.copied_project(program),
             working_directory: None,
             access: None,
         };
@@ -706,6 +707,14 @@ impl Processes {
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
+    }
+
+    /// Returns the directory into which the links in a node's copy of the project lead. A confined program has no links.
+    fn copied_project(&self, program: &NodeSpec) -> Option<RawPath> {
+        if self.confinement.is_some() || !matches!(program.folder, WorkingDirectory::Copy(_)) {
+            return None;
+        }
+        Path::new(".").canonicalize().ok().map(RawPath::from)
     }
 
     fn keep_directories(&mut self, node: NodeName, private: [OwnedFd; 3]) {

@@ -1,22 +1,19 @@
 //! Copies the master's working directory for a node, so that the files that its program writes reach neither the
 //! user's directory nor the next run.
 //!
-//! What is large and only read is linked instead: see [`is_linked`].
+//! What is large and only read is linked instead: see [`is_linked_in_project`].
 
 use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use splitbrain_container::is_linked_in_project;
 use splitbrain_host::fixed_modes;
 
 /// The limits of a copy. Each node of each run gets one.
 const MAX_ENTRIES: u64 = 10_000;
 const MAX_BYTES: u64 = 100 << 20;
-/// A larger executable file is linked.
-const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
-/// The entries that mark a Python or conda environment, a cache such as Cargo's `target`, and the record of a run.
-const MARKERS: [&str; 4] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", "trace.jsonl"];
 
 /// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
 ///
@@ -83,7 +80,7 @@ impl ProjectCopy {
         }
         if file.is_symlink() {
             symlink(self.target_in_copy(from)?, to)
-        } else if is_linked(from, file) {
+        } else if is_linked_in_project(from, file) || !can_be_copied(from, file) {
             symlink(from, to)
         } else if file.is_dir() {
             fixed_modes::create_dir_all(to)?;
@@ -98,18 +95,8 @@ impl ProjectCopy {
     }
 }
 
-/// Returns whether a file is linked and not copied: a hidden directory such as `.git`, installed packages, a directory
-/// with a marker, a large program, or what cannot be read.
-fn is_linked(path: &Path, file: &Metadata) -> bool {
-    let name = path.file_name().unwrap_or_default();
-    if file.is_dir() {
-        name.as_encoded_bytes().starts_with(b".")
-            || name == "node_modules"
-            || MARKERS.iter().any(|marker| path.join(marker).exists())
-            || fs::read_dir(path).is_err()
-    } else {
-        !file.is_file() || is_executable(file) && file.len() > MAX_EXECUTABLE_BYTES || File::open(path).is_err()
-    }
+fn can_be_copied(path: &Path, file: &Metadata) -> bool {
+    if file.is_dir() { fs::read_dir(path).is_ok() } else { file.is_file() && File::open(path).is_ok() }
 }
 
 fn is_executable(file: &Metadata) -> bool {

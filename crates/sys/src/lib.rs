@@ -1,6 +1,6 @@
-//! All unsafe code of splitbrain, behind a safe API: `fork`, some `ptrace` requests, CPU clocks, shared memory, the
-//! removal of IPC objects, what programs inherit, and the instructions in [`arch`]. It leaves out all policy, and every
-//! syscall for which `nix` or `rustix` has a safe wrapper that suffices.
+//! All unsafe code of splitbrain, behind a safe API: `fork`, some `ptrace` requests, CPU clocks, shared memory,
+//! seccomp listeners, the removal of IPC objects, what programs inherit, and the instructions in [`arch`]. It leaves out
+//! all policy, and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
 //!
 //! Every function is sound for all arguments, and every unsafe block says why.
 

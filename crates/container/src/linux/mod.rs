@@ -5,13 +5,16 @@
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
+//! - `link_copies.rs` keeps a node in real time from copying a link to the user's files. `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
+mod bpf;
 mod capabilities;
 mod executable;
 mod guard;
 mod host_errors;
 mod ipc_keys;
+mod link_copies;
 mod mounts;
 mod namespaces;
 mod probes;

@@ -3,6 +3,7 @@
 use std::ffi::CStr;
 use std::fs::{DirEntry, File};
 use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
@@ -12,8 +13,8 @@ use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount
 use crate::config::RawPath;
 use crate::node_user::{HOME_FOLDER, NodeUser};
 use crate::private_folders::{
-    FOLDER_OF_NODES, HOME_IN_TMP, LinkStyle, PROJECT_FOLDER, RunSkeleton, host_directory_of, is_linked_in_memory,
-    is_linked_in_tmp, link_host_entries, shared_entries,
+    FOLDER_OF_NODES, HOME_IN_TMP, LinkStyle, MACHINE, MACHINE_ALIAS, PROJECT_FOLDER, RunSkeleton, host_directory_of,
+    is_linked_in_memory, is_linked_in_tmp, link_host_entries, shared_entries,
 };
 
 /// Mounts private directories in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
@@ -49,6 +50,10 @@ pub(super) fn mount_private_folders(
     }
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
+    if matches!(style, LinkStyle::Relative) {
+        fs::create_dir_all(MACHINE)?;
+        symlink(".", MACHINE_ALIAS)?;
+    }
     // A link that the program has removed since its first start stays removed.
     temporary.uncover(shared, style, |entry| is_first_start && is_linked_in_tmp(entry))?;
     memory.uncover(shared, style, is_linked_in_memory)?;

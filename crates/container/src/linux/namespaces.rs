@@ -40,6 +40,7 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, refusal, while_trying};
+use crate::linux::link_copies::{forward_link_creations, serve_link_copies};
 use crate::linux::mounts::mount_private_folders;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
@@ -306,11 +307,12 @@ fn spawn_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
 }
 
 /// Lets the next program keep its capabilities in the user namespace: an ordinary user would lose them at `exec`.
-/// [`run_first_process`] needs them to mount `/proc` and to limit the bounding set.
+/// [`run_first_process`] needs them to mount `/proc`, to limit the bounding set, and to read the paths of syscalls.
 fn retain_capabilities() -> io::Result<()> {
     let own = capabilities(None)?;
     set_capabilities(None, rustix::thread::CapabilitySets { inheritable: own.permitted, ..own })?;
     configure_capability_in_ambient_set(CapabilitySet::SETPCAP, true)?;
+    configure_capability_in_ambient_set(CapabilitySet::SYS_PTRACE, true)?;
     Ok(configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?)
 }
 
@@ -329,6 +331,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
+    serve_link_copies()?;
     guard.write_all(&MOUNTED)?;
     confine_to_node()?;
     let Some((program, arguments)) = words.split_first() else {
@@ -402,7 +405,8 @@ pub const WENT_INTO_BACKGROUND: &str =
 /// namespace.
 fn confine_to_node() -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
-    restrict_socket_families().map_err(while_trying("install the syscall filter"))
+    restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
+    forward_link_creations().map_err(while_trying("install the filter for symbolic links"))
 }
 
 /// Runs a command in the namespaces of the node whose first process is `first`, and in the directory `folder`. Returns

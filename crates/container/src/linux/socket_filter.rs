@@ -1,23 +1,15 @@
 //! The seccomp filter that refuses socket families which a network namespace does not confine, such as `AF_VSOCK`.
-//!
-//! The filter is assembled here because those of `seccompiler` know one ABI, and kill every 32-bit program.
 
 use std::io;
 
 use nix::libc;
 use seccompiler::{BpfProgram, sock_filter};
 
+use crate::linux::bpf::{ABI, ARM, FIRST_ARGUMENT, I386, NUMBER, allow, branch, if_equal, instruction, load, refuse};
+
 /// The families whose sockets reach nothing outside of their network namespace and file system.
 const CONFINED_FAMILIES: [i32; 5] = [libc::AF_UNIX, libc::AF_INET, libc::AF_INET6, libc::AF_NETLINK, libc::AF_PACKET];
 
-/// The offsets of the syscall number, the ABI and the low half of the first argument in `seccomp_data`.
-const NUMBER: u32 = 0;
-const ABI: u32 = 4;
-const FIRST_ARGUMENT: u32 = 16;
-
-/// The values of `AUDIT_ARCH_I386` and `AUDIT_ARCH_ARM`.
-const I386: u32 = 0x4000_0003;
-const ARM: u32 = 0x4000_0028;
 /// The bit that marks a syscall of the x32 ABI.
 const X32: u32 = 0x4000_0000;
 
@@ -77,30 +69,4 @@ fn socketcall() -> BpfProgram {
     const SOCKET_AND_SOCKETPAIR: [u32; 2] = [1, 8];
     let refused = SOCKET_AND_SOCKETPAIR.map(|operation| if_equal(operation, &refuse(libc::EAFNOSUPPORT)));
     if_equal(SOCKETCALL, &[load(FIRST_ARGUMENT), refused.concat(), allow()].concat())
-}
-
-fn if_equal(value: u32, then: &[sock_filter]) -> BpfProgram {
-    branch(libc::BPF_JEQ, value, then)
-}
-
-/// Runs `then` if the loaded word passes the test against `value`.
-fn branch(test: u32, value: u32, then: &[sock_filter]) -> BpfProgram {
-    let skipped = u8::try_from(then.len()).expect("the filter is short");
-    [&[sock_filter { jf: skipped, ..instruction(libc::BPF_JMP | test, value) }], then].concat()
-}
-
-fn load(offset: u32) -> BpfProgram {
-    vec![instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset)]
-}
-
-fn allow() -> BpfProgram {
-    vec![instruction(libc::BPF_RET, libc::SECCOMP_RET_ALLOW)]
-}
-
-fn refuse(errno: i32) -> BpfProgram {
-    vec![instruction(libc::BPF_RET, libc::SECCOMP_RET_ERRNO | errno.cast_unsigned())]
-}
-
-fn instruction(code: u32, operand: u32) -> sock_filter {
-    sock_filter { code: code as u16, jt: 0, jf: 0, k: operand }
 }

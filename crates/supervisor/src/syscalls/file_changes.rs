@@ -10,7 +10,7 @@ use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Timespec, Timeval};
 use crate::action::SyscallAction::Return;
-use crate::action::{Handled, on_success, rewrite};
+use crate::action::{Handled, errno_of, on_success, rewrite};
 use crate::arch;
 use crate::ids::Tid;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
@@ -33,9 +33,16 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
-        supervisor.finish_change(change);
-        supervisor.note_new_entry(&path);
-        Ok(result)
+        let mut copies = Vec::new();
+        let copied = supervisor.replace_copied_link(&path.for_supervisor, &mut copies);
+        if copied.is_ok() || !copies.is_empty() {
+            supervisor.finish_change(change);
+            supervisor.note_new_entry(&path);
+        }
+        for entry in copies.iter().skip(1) {
+            supervisor.note_copied_entry(entry);
+        }
+        copied.map(|()| result).map_err(errno_of)
     })
 }
 

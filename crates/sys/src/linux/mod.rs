@@ -8,6 +8,7 @@ pub mod ptrace;
 mod reset;
 mod shared_memory;
 pub mod syscall_hook;
+mod syscall_listener;
 
 pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
 pub use fork::fork;
@@ -15,3 +16,4 @@ pub use input_signal::unblock_stdin_on;
 pub use nix::unistd::ForkResult;
 pub use reset::{close_other_fds_on_exec, reset_signal_action, reset_signal_actions};
 pub use shared_memory::SharedMemory;
+pub use syscall_listener::{StoppedSyscall, SyscallListener, SyscallReply};
