@@ -66,12 +66,60 @@ pub enum FailedAttempts {
     Many,
 }
 
+/// Tells whether a check depends on the link from one node to another.
+pub type LinkFilter<'a> = &'a dyn Fn(NodeName, NodeName) -> bool;
+
+/// What must work for a check to hold.
+#[derive(Clone, Copy)]
+pub struct CheckScope<'a> {
+    pub nodes: &'a [NodeName],
+    /// `None` if the nodes need no messages from each other.
+    pub links: Option<LinkFilter<'a>>,
+    /// The time from which on they had to work.
+    pub since: Time,
+    pub attempts: FailedAttempts,
+}
+
+/// Returns a fault that could explain why something in `scope` did not work.
+pub fn find_excuse(experiment: &Experiment, scope: CheckScope<'_>) -> Option<Excuse> {
+    let node = || scope.nodes.iter().find_map(|node| node_excuse(experiment, scope, *node));
+    let link = || link_excuse(experiment, scope.attempts, scope.links?);
+    let late = || (scope.links.is_some() && has_late_messages(experiment)).then_some(Excuse::LateMessages);
+    let disk = || damaged_disk(experiment, scope.nodes).map(Excuse::DamagedDisk);
+    let triggered = || experiment.has_triggered_fault.then_some(Excuse::TriggeredFault);
+    // The likeliest cause comes first.
+    match scope.attempts {
+        FailedAttempts::One => node().or_else(link).or_else(late).or_else(disk),
+        FailedAttempts::Many => late().or_else(link).or_else(node).or_else(disk).or_else(triggered),
+    }
+}
+
+/// Returns a fault that may keep the adapters at these client nodes from responding.
+pub fn adapter_excuse(experiment: &Experiment, nodes: &[NodeName]) -> Option<Excuse> {
+    if let Some(node) = nodes.iter().find(|node| !experiment.cluster.is_running(**node)) {
+        return Some(Excuse::NotRunning(*node));
+    }
+    link_excuse(experiment, FailedAttempts::One, &|from, to| nodes.contains(&from) || nodes.contains(&to))
+}
+
+/// Returns the first of these nodes that has a damaged disk. No command undoes such damage.
+pub fn damaged_disk(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {
+    nodes.iter().copied().find(|node| experiment.cluster.has_damaged_disk(*node))
+}
+
+fn node_excuse(experiment: &Experiment, scope: CheckScope<'_>, node: NodeName) -> Option<Excuse> {
+    // With many attempts, the others have had time to replace a node, or to renew a lease.
+    let is_single_attempt = scope.attempts == FailedAttempts::One;
+    if is_single_attempt && !experiment.cluster.is_running(node) {
+        return Some(Excuse::NotRunning(node));
+    }
+    let is_clock_wrong =
+        has_distorted_timers(experiment, node, scope.since) || is_single_attempt && has_wrong_time(experiment, node);
+    is_clock_wrong.then_some(Excuse::Clock(node))
+}
+
 /// Returns a fault that stops or slows the messages of a link that `is_needed`.
-pub fn link_excuse(
-    experiment: &Experiment,
-    attempts: FailedAttempts,
-    is_needed: impl Fn(NodeName, NodeName) -> bool,
-) -> Option<Excuse> {
+fn link_excuse(experiment: &Experiment, attempts: FailedAttempts, is_needed: LinkFilter<'_>) -> Option<Excuse> {
     let tolerated_delay = tolerated_delay(experiment);
     for ((from, to), state) in experiment.cluster.link_states() {
         if !is_needed(from, to) {
@@ -104,14 +152,14 @@ pub fn has_late_messages(experiment: &Experiment) -> bool {
 }
 
 /// Returns whether the clock of a node has made its timers much too early or too late, at any time `since`.
-pub fn has_distorted_timers(experiment: &Experiment, node: NodeName, since: Time) -> bool {
+fn has_distorted_timers(experiment: &Experiment, node: NodeName, since: Time) -> bool {
     let Some(error) = experiment.cluster.clock_error(node) else { return false };
     let is_rate_tolerated = (SLOWEST_TOLERATED_CLOCK..=FASTEST_TOLERATED_CLOCK).contains(&error.rate);
     !is_rate_tolerated || error.timers_delayed_until > since + timeout(experiment)
 }
 
 /// Returns whether the clock of a node has jumped so far that leases or certificates may have expired.
-pub fn has_wrong_time(experiment: &Experiment, node: NodeName) -> bool {
+fn has_wrong_time(experiment: &Experiment, node: NodeName) -> bool {
     experiment.cluster.clock_error(node).is_some_and(|error| error.offset > timeout(experiment))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Servers are put into a random order. It depends on the command's canonical text, and on how often that was executed.
 //! The majority is the beginning of this order and the minority the rest, so that one command can name both. `random`
-//! is the first server. Each server draws its own sort key, so that a new server does not change the order of the
+//! is the first server. Each server gets its own random sort key, so that a new server does not change the order of the
 //! others.
 //!
 //! The leader is the server that reports that it leads. Of several, it is the one with the greatest term.
@@ -22,7 +22,7 @@ use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::execution::is_fault;
 use crate::experiment::inspection::names;
-use crate::experiment::state::{Contradiction, DrawPurpose, Experiment, RoleDraw, ServerCondition, is_drawn};
+use crate::experiment::state::{ChoicePurpose, Contradiction, Experiment, RoleChoice, ServerCondition, is_random};
 
 /// Says whether a role may stand for a server.
 pub type Eligible = fn(&SimulatedCluster, NodeName) -> bool;
@@ -75,8 +75,8 @@ pub fn resolve_name(
     name: &str,
     targets: &[Target],
 ) -> Result<Vec<NodeName>, RunError> {
-    experiment.role_draws.forget_name(name);
-    let purpose = DrawPurpose::Name(name.to_owned());
+    experiment.role_choices.forget_name(name);
+    let purpose = ChoicePurpose::Name(name.to_owned());
     Ok(resolve_for(experiment, statement, SimulatedCluster::runs_program, &purpose)?.nodes_of_all(targets))
 }
 
@@ -84,14 +84,14 @@ fn resolve_for(
     experiment: &mut Experiment,
     statement: &Statement,
     eligible: Eligible,
-    purpose: &DrawPurpose,
+    purpose: &ChoicePurpose,
 ) -> Result<ResolvedRoles, RunError> {
     let roles: BTreeSet<_> = statement.roles.iter().copied().collect();
     let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names: Rc::clone(&experiment.server_names) };
     if roles.is_empty() {
         return Ok(resolved);
     }
-    let order = draw_order(experiment, statement.canonical());
+    let order = random_order(experiment, statement.canonical());
     for role in roles {
         let leader = experiment.cluster.leader();
         let mut order = order.clone();
@@ -115,43 +115,43 @@ fn resolve_for(
         }
         resolved.roles.insert(role, servers);
     }
-    compare_draws(experiment, statement, &resolved, purpose)?;
+    compare_choices(experiment, statement, &resolved, purpose)?;
     Ok(resolved)
 }
 
-fn purpose_of(statement: &Statement) -> DrawPurpose {
+fn purpose_of(statement: &Statement) -> ChoicePurpose {
     let command = &statement.command;
     if is_fault(statement) {
-        DrawPurpose::Fault(command.name)
+        ChoicePurpose::Fault(command.name)
     } else if command.is_check && statement.action.facts().workload_time.is_none() {
-        DrawPurpose::Check
+        ChoicePurpose::Check
     } else if statement.action.facts().types_line {
-        DrawPurpose::Input
+        ChoicePurpose::Input
     } else {
-        DrawPurpose::Other
+        ChoicePurpose::Other
     }
 }
 
 /// Warns of the first random role that contradicts an earlier command, and remembers all of them.
-fn compare_draws(
+fn compare_choices(
     experiment: &mut Experiment,
     statement: &Statement,
     resolved: &ResolvedRoles,
-    purpose: &DrawPurpose,
+    purpose: &ChoicePurpose,
 ) -> Result<(), RunError> {
-    let mut draws = Vec::new();
+    let mut choices = Vec::new();
     for (&role, servers) in &resolved.roles {
-        if is_drawn(role) && !servers.is_empty() {
+        if is_random(role) && !servers.is_empty() {
             let line = statement.place.line;
-            draws.push(RoleDraw { role, servers: servers.clone(), line, purpose: purpose.clone() });
+            choices.push(RoleChoice { role, servers: servers.clone(), line, purpose: purpose.clone() });
         }
     }
-    let message = draws.iter().find_map(|new| {
-        let (old, how) = experiment.role_draws.contradiction(new, |server| condition_of(experiment, server))?;
+    let message = choices.iter().find_map(|new| {
+        let (old, how) = experiment.role_choices.contradiction(new, |server| condition_of(experiment, server))?;
         Some(experiment.settings.services.describe(|| describe_contradiction(old, new, how)))
     });
-    for draw in draws {
-        experiment.role_draws.add(draw);
+    for choice in choices {
+        experiment.role_choices.add(choice);
     }
     match message {
         Some(message) => experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message)),
@@ -165,7 +165,7 @@ fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
     ServerCondition { is_running: cluster.is_running(server), is_cut_off }
 }
 
-fn describe_contradiction(old: &RoleDraw, new: &RoleDraw, how: Contradiction) -> String {
+fn describe_contradiction(old: &RoleChoice, new: &RoleChoice, how: Contradiction) -> String {
     let now = format!("`{}` is chosen again at random, as {}", new.role.word(), names(&new.servers));
     let before = format!("the `{}` of line {} ({})", old.role.word(), old.line, names(&old.servers));
     match how {
@@ -197,9 +197,9 @@ pub fn is_about_replicas(role: Role) -> bool {
 }
 
 /// Returns all servers, in the random order of this execution of a command.
-fn draw_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
+fn random_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
     let draw = Draw::of(experiment.cluster.seed).named("cast").named(&command);
-    let count = experiment.repetitions.draws.entry(command).or_default();
+    let count = experiment.repetitions.role_choices.entry(command).or_default();
     *count += 1;
     let draw = draw.numbered(*count);
     let mut servers = experiment.servers();

@@ -18,7 +18,7 @@ mod operations;
 mod origins;
 mod read_back;
 mod reports;
-mod role_draws;
+mod role_choices;
 mod service;
 mod settings;
 mod stacks;
@@ -37,7 +37,7 @@ pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, N
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
-pub use role_draws::{Contradiction, DrawPurpose, RoleDraw, RoleDraws, ServerCondition, is_drawn};
+pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use service::{EachServes, MissingService, ServiceGoal};
 pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
 pub use unanswered::UnansweredOperations;
@@ -67,7 +67,7 @@ pub struct Experiment {
     pub servers: BTreeSet<NodeName>,
     /// The servers for which each name of the script stands.
     pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
-    pub role_draws: RoleDraws,
+    pub role_choices: RoleChoices,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
@@ -112,12 +112,12 @@ pub struct HeldExit {
     pub failure: CommandFailure,
 }
 
-/// Counters of commands that must behave differently each time, for example draw other random servers.
+/// Counters of commands that must behave differently each time, for example choose other random servers.
 #[derive(Debug, Default)]
 pub struct Repetitions {
-    /// How often each command that selects random servers was executed, by its canonical text. Each execution draws
+    /// How often each command that selects random servers was executed, by its canonical text. Each execution chooses
     /// again.
-    pub draws: BTreeMap<String, u64>,
+    pub role_choices: BTreeMap<String, u64>,
     /// The number of rounds of `stabilize`, which identifies each round.
     pub stabilize_rounds: u64,
     /// The number of checks that clients make progress. Each check writes its number as a new value.

@@ -17,7 +17,7 @@ use crate::experiment::commands::stabilization::{
     Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree,
 };
 use crate::experiment::commands::verification::{Judgment, PropertyViolation};
-use crate::experiment::excuses::{Excuse, FailedAttempts, has_distorted_timers, has_late_messages, link_excuse};
+use crate::experiment::excuses::{CheckScope, Excuse, FailedAttempts, find_excuse};
 use crate::experiment::execution::{restore_connections, settle};
 use crate::experiment::inspection::{Inspected, inspect, quoted};
 use crate::experiment::state::{Evidence, Experiment};
@@ -227,38 +227,26 @@ fn unless_excused(
     nodes: &[NodeName],
     violation: PropertyViolation,
 ) -> Judgment {
-    match fault_during_check(experiment, begin, nodes).or_else(|| unfinished_work(experiment, evidence, begin)) {
+    let links = |from, to| is_link_needed(&experiment.cluster, nodes, from, to);
+    let scope = CheckScope { nodes, links: Some(&links), since: begin, attempts: FailedAttempts::Many };
+    match find_excuse(experiment, scope).or_else(|| unfinished_work(experiment, evidence, begin)) {
         Some(excuse) => Judgment::inconclusive(format!("{}; this is inconclusive because {excuse}", violation.text)),
         None => violation.into(),
     }
 }
 
-/// Returns a fault that may have kept these nodes from working since `begin`.
-fn fault_during_check(experiment: &Experiment, begin: Time, nodes: &[NodeName]) -> Option<Excuse> {
-    let cluster = &experiment.cluster;
-    if has_late_messages(experiment) {
-        return Some(Excuse::LateMessages);
-    }
+/// Returns whether a fault of a link can disturb these nodes.
+fn is_link_needed(cluster: &SimulatedCluster, nodes: &[NodeName], from: NodeName, to: NodeName) -> bool {
     // A server outside can still disturb the others, unless no message passes between them.
     let is_apart = |outsider: NodeName, insider: NodeName| {
         !outsider.is_server() || !cluster.is_running(outsider) || cluster.switch.is_cut_both_ways(outsider, insider)
     };
-    let is_needed = |from: NodeName, to: NodeName| match [from, to].map(|node| nodes.contains(&node)) {
+    match [from, to].map(|node| nodes.contains(&node)) {
         [true, true] => true,
         [true, false] => !is_apart(to, from),
         [false, true] => !is_apart(from, to),
         [false, false] => false,
-    };
-    if let Some(excuse) = link_excuse(experiment, FailedAttempts::Many, is_needed) {
-        return Some(excuse);
     }
-    if let Some(node) = nodes.iter().find(|node| has_distorted_timers(experiment, **node, begin)) {
-        return Some(Excuse::Clock(*node));
-    }
-    if let Some(server) = nodes.iter().find(|node| cluster.has_damaged_disk(**node)) {
-        return Some(Excuse::DamagedDisk(*server));
-    }
-    experiment.has_triggered_fault.then_some(Excuse::TriggeredFault)
 }
 
 /// Returns what the script has not let the cluster finish.

@@ -3,23 +3,23 @@
 //! Each command chooses its servers again. So after `isolate follower`, `expect store follower …` may check a server that
 //! was never isolated, and a `majority` may overlap the `minority` of another line.
 //!
-//! Deliberately missing: better draws. Golden files depend on the released ones.
+//! Deliberately missing: better choices. Golden files depend on the released ones.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_script::Role;
 
-/// The servers that one command has drawn for one role.
+/// The servers that one command has chosen for one role.
 #[derive(Clone, Debug)]
-pub struct RoleDraw {
+pub struct RoleChoice {
     pub role: Role,
     pub servers: Vec<NodeName>,
     pub line: usize,
-    pub purpose: DrawPurpose,
+    pub purpose: ChoicePurpose,
 }
 
-/// What a command does with the servers that it draws.
+/// What a command does with the servers that it chooses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DrawPurpose {
+pub enum ChoicePurpose {
     /// It injects or clears a fault. This is the name of the command.
     Fault(&'static str),
     /// It types a line, whose response a later check reads.
@@ -32,14 +32,14 @@ pub enum DrawPurpose {
     Other,
 }
 
-/// What the comparison of draws must know about a server now.
+/// What the comparison of choices must know about a server now.
 #[derive(Clone, Copy, Debug)]
 pub struct ServerCondition {
     pub is_running: bool,
     pub is_cut_off: bool,
 }
 
-/// How a new draw contradicts an earlier one.
+/// How a new choice contradicts an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contradiction {
     /// One role stands for other servers than before.
@@ -48,31 +48,31 @@ pub enum Contradiction {
     Overlap,
 }
 
-/// The draws to which later commands may seem to refer: the last one of each role and purpose.
+/// The choices to which later commands may seem to refer: the last one of each role and purpose.
 #[derive(Debug, Default)]
-pub struct RoleDraws(Vec<RoleDraw>);
+pub struct RoleChoices(Vec<RoleChoice>);
 
-impl RoleDraws {
-    /// Forgets the draw behind a name that gets a new meaning.
+impl RoleChoices {
+    /// Forgets the choice behind a name that gets a new meaning.
     pub fn forget_name(&mut self, name: &str) {
-        self.0.retain(|draw| !matches!(&draw.purpose, DrawPurpose::Name(known) if known == name));
+        self.0.retain(|choice| !matches!(&choice.purpose, ChoicePurpose::Name(known) if known == name));
     }
 
-    /// Remembers a draw.
-    pub fn add(&mut self, new: RoleDraw) {
-        if matches!(new.purpose, DrawPurpose::Check | DrawPurpose::Other) {
+    /// Remembers a choice.
+    pub fn add(&mut self, new: RoleChoice) {
+        if matches!(new.purpose, ChoicePurpose::Check | ChoicePurpose::Other) {
             return;
         }
         self.0.retain(|old| old.role != new.role || old.purpose != new.purpose);
         self.0.push(new);
     }
 
-    /// Returns the latest related draw, if the new one contradicts it.
+    /// Returns the latest related choice, if the new one contradicts it.
     pub fn contradiction(
         &self,
-        new: &RoleDraw,
+        new: &RoleChoice,
         condition: impl Fn(NodeName) -> ServerCondition,
-    ) -> Option<(&RoleDraw, Contradiction)> {
+    ) -> Option<(&RoleChoice, Contradiction)> {
         let old = self.0.iter().rfind(|old| seem_related(old, new, &condition))?;
         if old.role == new.role {
             return (old.servers != new.servers).then_some((old, Contradiction::OtherServers));
@@ -83,7 +83,7 @@ impl RoleDraws {
 }
 
 /// Returns whether a role stands for a part of the servers that is chosen at random.
-pub fn is_drawn(role: Role) -> bool {
+pub fn is_random(role: Role) -> bool {
     match role {
         Role::Random | Role::Follower | Role::Majority | Role::Minority => true,
         Role::All | Role::Leader | Role::Followers => false,
@@ -94,14 +94,14 @@ fn is_side(role: Role) -> bool {
     matches!(role, Role::Majority | Role::Minority)
 }
 
-/// Returns whether a reader would take two draws to be about the same server, or the same division of the servers.
-fn seem_related(old: &RoleDraw, new: &RoleDraw, condition: impl Fn(NodeName) -> ServerCondition) -> bool {
-    use DrawPurpose::{Check, Fault, Input, Name, Other};
+/// Returns whether a reader would take two choices to be about the same server, or the same division of the servers.
+fn seem_related(old: &RoleChoice, new: &RoleChoice, condition: impl Fn(NodeName) -> ServerCondition) -> bool {
+    use ChoicePurpose::{Check, Fault, Input, Name, Other};
     let are_sides = is_side(old.role) && is_side(new.role);
     if old.role != new.role && !are_sides {
         return false;
     }
-    let all_run = |draw: &RoleDraw| draw.servers.iter().all(|server| condition(*server).is_running);
+    let all_run = |choice: &RoleChoice| choice.servers.iter().all(|server| condition(*server).is_running);
     let is_affected = |server: &NodeName| !condition(*server).is_running || condition(*server).is_cut_off;
     let is_fault_active = old.servers.iter().any(is_affected);
     match (&old.purpose, &new.purpose) {
