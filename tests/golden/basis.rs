@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use test_needs::needs;
 
 use super::folder::{Folder, SMALL};
 
@@ -63,6 +64,22 @@ fn a_case_in_which_no_check_held_is_warned_of() {
     let warning = "no check held and no golden file was compared";
     assert!(folder.test(&["--accept", "--golden=expectations"]).out.contains(warning));
     assert_warns(&folder, &[], warning);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_golden_file_with_only_a_header_is_no_evidence() {
+    let folder = Folder::accepted(&[("a.txt", "run \"sleep 9\" network=ip\ncluster servers=1\nwait 1s\n")]);
+    assert_eq!(folder.read("snapshots/a/transcript.txt"), "# printed lines only\n");
+    assert!(folder.test(&[]).out.contains("0 golden files compared"));
+    assert_warns(&folder, &[], "no check held and no golden file was compared");
+}
+
+#[test]
+fn a_load_without_a_workload_fails_but_is_no_check() {
+    let output = Folder::with(&[("a.txt", &format!("{EXPECTS}load 5\n"))]).test(&[]);
+    assert!(output.code == 1 && output.out.contains("no workload is running"), "{output:?}");
+    assert!(output.out.contains("based on: 2 checks held; "), "{output:?}");
 }
 
 #[test]

@@ -32,13 +32,13 @@ fn printed(mut master: Command, time: &str, script: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn assert_output_of_socket_programs_grows(host: Option<&str>, time: &str) {
+fn assert_output_of_socket_programs_grows(host: Option<&str>, time: &str, option: &str) {
     for fd in [1, 2] {
         let directory = directory_with_program();
         let master = host.map_or_else(|| master_in(directory.path()), |host| master_on(host, directory.path()));
         let script = format!(
-            "run \"python3 erase.py {fd} server\" network=ip ready=\"line 29\"\ncluster servers=1\n\
-             exec s1 \"python3 erase.py {fd} command\"\n"
+            "run \"python3 erase.py {fd} server {option}\" network=ip ready=\"line 29\"\ncluster servers=1\n\
+             exec s1 \"python3 erase.py {fd} command {option}\"\n"
         );
         assert_complete(&printed(master, time, &script), &script);
         assert_complete(&fs::read_to_string(directory.path().join("record/nodes/s1/log")).unwrap(), &script);
@@ -48,19 +48,25 @@ fn assert_output_of_socket_programs_grows(host: Option<&str>, time: &str) {
 #[needs(python3, ptrace)]
 #[test]
 fn output_grows_in_virtual_time() {
-    assert_output_of_socket_programs_grows(None, "virtual");
+    assert_output_of_socket_programs_grows(None, "virtual", "");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn output_grows_if_the_process_is_not_dumpable() {
+    assert_output_of_socket_programs_grows(None, "virtual", "hidden");
 }
 
 #[needs(cc, python3, ptrace)]
 #[test]
 fn output_grows_without_namespaces() {
-    assert_output_of_socket_programs_grows(Some("docker"), "virtual");
+    assert_output_of_socket_programs_grows(Some("docker"), "virtual", "");
 }
 
 #[needs(python3, namespaces, tun)]
 #[test]
 fn output_grows_in_real_time() {
-    assert_output_of_socket_programs_grows(None, "wall");
+    assert_output_of_socket_programs_grows(None, "wall", "");
 }
 
 #[needs(python3, ptrace)]

@@ -142,10 +142,37 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
 #[test]
 fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
     for (file, crash, expected) in [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)] {
-        let (write, check) = (shell(&format!("echo 1 > /tmp/keys; echo 1 > {file}")), shell("grep -q 1 /tmp/keys"));
+        let (write, check) =
+            (shell(&format!("echo 1 > /tmp/keys; echo 1 > {file}")), shell("grep -q 1 /tmp/keys; test -e db || true"));
         let script = format!("{IDLE}{write}crash s1{crash}\nrestart s1\n{check}");
         assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
     }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_file_that_commands_read_instead_of_the_disk_is_a_warning() {
+    let write = "exec s1 \"sh -c 'echo 1 > {data}/settings; sync; echo 1 > /tmp/db'\"\n";
+    for (reads, expected) in [
+        (&["cat /tmp/db"][..], Warning),
+        (&["cat /tmp/db {data}/settings"], Clean),
+        (&["cat {data}/settings", "cat /tmp/db"], Clean),
+        (&["sh -c 'cat /tmp/db; test ! -e {data}/lost/file'"], Clean),
+    ] {
+        let reads = reads.iter().map(|read| format!("exec s1 \"{read}\"\n")).collect::<Vec<_>>().concat();
+        assert_outcome(tempfile::tempdir().unwrap().path(), &[IDLE, write, CRASH, &reads].concat(), expected);
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn an_unsynced_file_with_random_access_is_not_a_record() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = "import os\nos.pwrite(os.open('/tmp/db', os.O_CREAT | os.O_RDWR), b'1', 0)\n";
+    fs::write(directory.path().join("store.py"), store).unwrap();
+    let write = "exec s1 \"python3 store.py\"\n";
+    let script = [IDLE, &shell("echo 1 > settings; sync"), write, CRASH, &shell("cat settings /tmp/db")];
+    assert_outcome(directory.path(), &script.concat(), Warning);
 }
 
 #[needs(ptrace)]
@@ -168,7 +195,7 @@ fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
         ("echo 1 > file", "/tmp/linked/f", Undecided),
         ("echo 1 > /tmp/linked/f", "wal/f", Undecided),
         ("echo 1 > wal/f; sync", "wal/f", Warning),
-        ("echo 1 > /tmp/linked/keys", "/tmp/linked/keys", Clean),
+        ("echo 1 > /tmp/linked/keys", "/tmp/linked/keys; test -e db", Clean),
     ] {
         let check = format!("expect {} == 1\n", shell(&format!("cat {read}")).trim_end());
         let script = [IDLE, &links, &shell(write), CRASH, &check].concat();

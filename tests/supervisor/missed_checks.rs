@@ -194,6 +194,49 @@ fn equal_banners_are_no_evidence() {
     }
 }
 
+/// Prints a banner after a second. It also prints each line that it is sent, and passes that on from s1 to s2.
+const LATE_BANNER: &str = r#"
+import socket, sys, threading
+threading.Timer(1, print, ["started"], {"flush": True}).start()
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("", 7000))
+while line := udp.recv(99):
+    print(line.decode(), flush=True)
+    if line == b"shared" and sys.argv[1] == "s1":
+        udp.sendto(line, ("s2", 7000))
+"#;
+
+#[needs(bash, python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn only_output_that_an_action_has_caused_is_evidence() {
+    let project = Project::new();
+    project.write("server.py", LATE_BANNER);
+    let start = "run \"python3 server.py {name}\" network=ip\ncluster servers=2 clients=1\nwait 500ms\n";
+    let send = |node, line, host| format!("exec {node} \"bash -c 'printf {line} > /dev/udp/{host}/7000'\"");
+    for (action, code) in [
+        ("exec c1 \"true\"".to_owned(), 1),
+        ("exec s1 \"sleep 1\"".to_owned(), 1),
+        (send("c1", "shared", "s1"), 0),
+        (send("s1", "shared", "127.0.0.1"), 0),
+        (send("all", "own", "127.0.0.1"), 0),
+    ] {
+        project.check(&["--deny-warnings"], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), code);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_late_banner_is_no_evidence() {
+    let project = Project::new();
+    project.write("server.sh", "sleep 1; echo started; exec sleep 99");
+    let start = "run \"sh server.sh\" network=ip\ncluster servers=2\n";
+    for action in ["exec s1 \"true\"", "exec all \"true\"", "pause s1\nwait 1ms\nresume s1"] {
+        let output = project.check(&[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 0);
+        assert!(output.contains("only what the servers printed when they started"), "{action}: {output}");
+    }
+}
+
 #[needs(ptrace)]
 #[test]
 fn a_command_that_never_ran_is_no_expected_failure() {

@@ -1,5 +1,6 @@
 //! No check passes, or blames a program, without evidence.
 
+mod early_exits;
 mod excuses;
 mod faults;
 mod gaps;

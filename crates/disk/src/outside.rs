@@ -44,10 +44,12 @@ pub enum OutsideUse {
     UnsyncedData,
     /// Data is read that was synced. The result holds, but no disk fault can reach the file.
     SyncedData,
-    /// A command of the script reads what the server has not synced. That is data, or the server's own record.
+    /// A command of the script reads what the store has not synced. That is data, or the store's own record.
     PossibleRecord,
     /// The file may be data, because the data directory has none.
     PossibleData,
+    /// A command of the script has read what another has written, and nothing in the data directory to compare it with.
+    OnlySource,
     /// It is the first file beyond [`MAX_OUTSIDE_FILES`].
     NotFollowed,
 }
@@ -65,6 +67,10 @@ pub struct OutsideFiles {
     has_listened: bool,
     /// The processes that crashes have ended.
     crashed_pids: BTreeSet<i32>,
+    /// Whether files of the script's commands have survived a crash, and nobody has looked into the data directory since.
+    is_disk_unread: bool,
+    /// The first of these files that a command has read meanwhile.
+    unmatched_record: Option<PathBuf>,
 }
 
 /// What the node has put into its data directory, apart from pid and lock files.
@@ -86,6 +92,8 @@ struct OutsideFile {
     is_synchronous: bool,
     /// Stores need no syscall, so such a file may be unsynced at any time.
     is_mapped: bool,
+    /// It was mapped, or written at an offset, as databases do. A record is written from its beginning to its end.
+    has_random_access: bool,
     /// It was opened through a symbolic link in the data directory, so it is part of the store, and not a record.
     is_linked: bool,
     /// Set while it has content from before a crash.
@@ -163,7 +171,13 @@ impl OutsideFiles {
     /// Notes a shared, writable mapping.
     pub fn note_mapping(&mut self, inode: HostInode, writer: Actor) {
         self.note_write(inode, writer);
+        self.note_random_access(inode);
         self.files.entry(inode).and_modify(|file| file.is_mapped = true);
+    }
+
+    /// Notes a write at an offset that the program has chosen.
+    pub fn note_random_access(&mut self, inode: HostInode) {
+        self.files.entry(inode).and_modify(|file| file.has_random_access = true);
     }
 
     /// Notes that a file was truncated to zero.
@@ -217,6 +231,8 @@ impl OutsideFiles {
                 || file.survival.is_some_and(|earlier| earlier.was_unsynced);
             file.survival = file.writer.map(|writer| Survival { writer, was_unsynced, had_data_on_disk });
         }
+        self.is_disk_unread = self.files.values().any(|file| file.writer == Some(Actor::Script));
+        self.unmatched_record = None;
         if let Some(path) = self.first_not_followed.take() {
             return Some((OutsideUse::NotFollowed, path));
         }
@@ -235,9 +251,35 @@ impl OutsideFiles {
         self.files.get(&file).is_some_and(|file| is_log(&file.path))
     }
 
-    /// Returns what it means that a file is read. This process reaches it at `access`.
+    /// Returns whether [`Self::note_disk_lookup`] would change anything.
     #[must_use]
-    pub fn use_by(&self, reader: Actor, inode: HostInode, access: &Path) -> Option<(OutsideUse, PathBuf)> {
+    pub fn is_disk_unread(&self) -> bool {
+        self.is_disk_unread
+    }
+
+    /// Notes that a process has looked for a file in the data directory, whether or not that exists.
+    pub fn note_disk_lookup(&mut self) {
+        self.is_disk_unread = false;
+        self.unmatched_record = None;
+    }
+
+    /// Notes that a file is read, and returns what that means, if it is known yet. This process reaches it at `access`.
+    pub fn note_read(&mut self, reader: Actor, inode: HostInode, access: &Path) -> Option<(OutsideUse, PathBuf)> {
+        let (usage, path) = self.use_by(reader, inode, access)?;
+        if usage == OutsideUse::OnlySource {
+            // The command may still read the store.
+            self.unmatched_record.get_or_insert(path);
+            return None;
+        }
+        Some((usage, path))
+    }
+
+    /// Notes that a command of the script has ended. Returns a file that it has used as the store.
+    pub fn note_command_end(&mut self) -> Option<(OutsideUse, PathBuf)> {
+        Some((OutsideUse::OnlySource, self.unmatched_record.take()?))
+    }
+
+    fn use_by(&self, reader: Actor, inode: HostInode, access: &Path) -> Option<(OutsideUse, PathBuf)> {
         let file = self.files.get(&inode)?;
         let Survival { writer, was_unsynced, had_data_on_disk } = file.survival?;
         let data = if was_unsynced { OutsideUse::UnsyncedData } else { OutsideUse::SyncedData };
@@ -249,6 +291,15 @@ impl OutsideFiles {
             (_, Actor::Script) if file.is_linked => data,
             (_, Actor::Script) if had_data_on_disk && was_unsynced && self.is_store(writer) => {
                 OutsideUse::PossibleRecord
+            }
+            (Actor::Script, Actor::Script) if had_data_on_disk && !self.has_listened && !is_log(&file.path) => {
+                if was_unsynced && file.has_random_access {
+                    OutsideUse::PossibleRecord
+                } else if self.is_disk_unread {
+                    OutsideUse::OnlySource
+                } else {
+                    return None;
+                }
             }
             (_, Actor::Script) if had_data_on_disk => return None,
             (Actor::Script, Actor::Script) if self.has_listened => OutsideUse::PossibleData,

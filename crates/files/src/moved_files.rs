@@ -1,7 +1,7 @@
 //! Saves the user's files that a node has moved into its private directories or into `{data}`, before a fault or the
 //! end of the run changes or deletes them. Each file is saved once.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write as _};
@@ -36,6 +36,7 @@ pub struct NodeDirectories {
     nodes: PathBuf,
     user_files: Rc<RefCell<UserFiles>>,
     saved: RefCell<BTreeSet<FileIdentity>>,
+    has_had_moved_files: Cell<bool>,
 }
 
 /// A directory: its path for this process, and its name for the user.
@@ -53,7 +54,16 @@ impl NodeDirectories {
     pub fn new(node: NodeName, data: PathBuf, nodes: &Path, user_files: &Rc<RefCell<UserFiles>>) -> Self {
         let data_born = data.metadata().ok().and_then(|status| platform().birth_time(&data, &status));
         let (nodes, user_files) = (nodes.to_owned(), Rc::clone(user_files));
-        Self { node, private: None, data, data_born, nodes, user_files, saved: RefCell::default() }
+        Self {
+            node,
+            private: None,
+            data,
+            data_born,
+            nodes,
+            user_files,
+            saved: RefCell::default(),
+            has_had_moved_files: Cell::new(false),
+        }
     }
 
     /// Returns the node's `/tmp`, which its next start gets again.
@@ -70,6 +80,16 @@ impl NodeDirectories {
     /// Saves the moved files in `{data}`.
     pub fn save_data(&self) {
         self.save_moved_files(self.data_directories());
+    }
+
+    /// Saves the moved files in all directories.
+    pub fn save_all(&self) {
+        self.save_moved_files(self.private_directories().chain(self.data_directories()));
+    }
+
+    /// Returns whether a moved file has been found so far.
+    pub fn has_had_moved_files(&self) -> bool {
+        self.has_had_moved_files.get()
     }
 
     fn private_directories(&self) -> impl Iterator<Item = Directory> {
@@ -99,6 +119,7 @@ impl NodeDirectories {
             }
         }
         let Some(example) = moved.iter().map(|file| &file.path).min() else { return };
+        self.has_had_moved_files.set(true);
         let (node, count) = (self.node, counted(moved.len() as u64, "file"));
         let outcome = match save(&moved) {
             Ok(directory) => {
@@ -109,7 +130,7 @@ impl NodeDirectories {
         };
         let warning =
             format!("{node} moved {count} of yours into a temporary directory, for example {example:?}; {outcome}");
-        // This is no warning of the script, because it depends on the files of this host.
+        // This is printed at once, because the run may stop before it reports its gaps.
         print_over_progress(&format!("warning: {warning}\n"));
         // An error is ignored: the warning is on standard error too.
         let file = fixed_modes::append(&self.nodes.join(SAVED_FILES));
@@ -119,7 +140,7 @@ impl NodeDirectories {
 
 impl Drop for NodeDirectories {
     fn drop(&mut self) {
-        self.save_moved_files(self.private_directories().chain(self.data_directories()));
+        self.save_all();
         // It depends on the host, so it must not stay in the record.
         let _ = fs::remove_dir_all(removed_data_directory(&self.nodes, self.node));
     }

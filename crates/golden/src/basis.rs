@@ -14,7 +14,7 @@ use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
 pub struct Basis {
     /// The results of the scripts' checks.
     pub checks: CheckCounts,
-    /// How many golden files were compared with output. A file with `# expectations only` is compared with nothing.
+    /// How many golden files were compared with output. A file with only a header does not count.
     pub golden_files: u64,
 }
 

@@ -72,18 +72,24 @@ impl CaseOutput {
 
     /// Returns the names of the files that contain something of the run.
     pub(super) fn compared_names(&self) -> impl Iterator<Item = &String> {
-        self.files.keys().filter(|name| *name != TRANSCRIPT || self.kind != GoldenKind::Expectations)
+        let has_only_header = self.kind == GoldenKind::Expectations || self.prints_nothing();
+        self.files.keys().filter(move |name| *name != TRANSCRIPT || !has_only_header)
+    }
+
+    fn prints_nothing(&self) -> bool {
+        // A new golden file already has its header.
+        let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
+        self.files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty))
     }
 
     /// Returns a fault if `transcript.txt` holds nothing of the run, and the script checks nothing itself.
     pub(super) fn vacuous_golden(&self, case: &Case, findings: &[Finding]) -> Option<GoldenFault> {
-        // A new golden file already has its header.
-        let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
-        let prints_nothing = self.files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty));
         let differs = findings.iter().any(|finding| finding.what.difference().is_some());
         let fault = match self.kind {
             GoldenKind::Expectations => GoldenFault::ChecksNothing,
-            GoldenKind::Printed if prints_nothing && !differs && !runs_program(case) => GoldenFault::PrintsNothing,
+            GoldenKind::Printed if self.prints_nothing() && !differs && !runs_program(case) => {
+                GoldenFault::PrintsNothing
+            }
             GoldenKind::Printed | GoldenKind::Transcript => return None,
         };
         (!can_fail(case)).then_some(fault)

@@ -120,7 +120,7 @@ pub fn compare_run(folder: &Path, run: &RunOutput<'_>) -> Result<GoldenCompariso
         if let Some(what) = output.and_then(|output| comparison::compare(Some(&golden), output)) {
             return difference_of("the output", &path, &what);
         }
-        files += u64::from(output.is_some());
+        files += u64::from(output.is_some_and(|output| !output.is_empty()));
     }
     if let Some(SnapshotMismatch { name, path, what, .. }) = compare_snapshots(run.snapshots, folder)?.first() {
         return difference_of(&format!("the snapshot `{name}`"), path, what);

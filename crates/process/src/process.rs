@@ -4,7 +4,7 @@
 //! Programs with a network of their own are started here.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -380,6 +380,18 @@ impl Spawner for Processes {
         {
             directories.save_data();
         }
+    }
+
+    fn save_all_user_files(&self) -> BTreeSet<NodeName> {
+        let plain = self.plain_directories.iter().map(|(name, directories)| (name, directories.as_ref()));
+        let mut nodes = BTreeSet::new();
+        for (name, directories) in self.directories.iter().chain(plain) {
+            directories.save_all();
+            if directories.has_had_moved_files() {
+                nodes.insert(*name);
+            }
+        }
+        nodes
     }
 
     fn loops(&self) -> Option<&RunLoops> {

@@ -1,5 +1,5 @@
 //! Warnings about keys and values that were probably not meant as they are written: `1;`, `"x"`, a no-break space,
-//! a `$name` that nothing replaces.
+//! a `$name` that nothing replaces. A check after `exit` gets such a warning too.
 //!
 //! Such keys and values are stored unchanged. There is one warning for each reason, with the first place and the number
 //! of further ones.
@@ -33,6 +33,8 @@ enum Doubt {
     NameOfServers,
     /// The word has a `$name`, but the script has no parameters.
     Undeclared,
+    /// The word begins a check after the end of the script.
+    SkippedCheck,
 }
 
 /// The first word with this reason.
@@ -79,6 +81,13 @@ impl DoubtfulWords {
             }
             Some(_) | None => self.look_for_servers(word, line, known),
         }
+    }
+
+    /// Notes a line with the command `name`, which follows the end of the script on `end_line`.
+    pub(super) fn note_skipped_check(&mut self, name: &str, end_line: usize, line: &SourceLine<'_>) {
+        let warning =
+            format!("`{name}` never runs, because the script ends on line {end_line}; move it up, or comment it out");
+        self.add(Doubt::SkippedCheck, warning, line);
     }
 
     fn add(&mut self, doubt: Doubt, text: String, line: &SourceLine<'_>) {

@@ -10,6 +10,7 @@ mod console;
 mod guesses;
 mod order;
 mod parsed_lines;
+mod skipped_checks;
 mod typed_lines;
 
 use std::collections::{BTreeSet, TryReserveError};
@@ -31,6 +32,7 @@ use crate::notation::Notation;
 use crate::parser::console::{NOWHERE, meant_console, no_command, written_apart};
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
+use crate::parser::skipped_checks::warn_of_skipped_checks;
 use crate::quoting::begins_comment;
 use crate::reference::{Numbering, SourceSpan};
 use crate::remarks::{LineRemarks, Remarks};
@@ -63,12 +65,18 @@ pub fn parse_with<A>(
     source: &Source,
     check: impl FnOnce(&[Statement<A>]) -> Vec<Diagnostic>,
 ) -> Result<Script<A>, DiagnosticReport> {
-    if !source.assignments.is_empty() || expansion::has_directives(table, source) {
-        return expansion::parse(table, source, check);
-    }
-    let script = parse_without_directives(table, source)?;
-    let errors = check(&script.statements);
-    if errors.is_empty() { Ok(script) } else { Err(DiagnosticReport::gather(source, errors)) }
+    let mut script = if !source.assignments.is_empty() || expansion::has_directives(table, source) {
+        expansion::parse(table, source, check)?
+    } else {
+        let script = parse_without_directives(table, source)?;
+        let errors = check(&script.statements);
+        if !errors.is_empty() {
+            return Err(DiagnosticReport::gather(source, errors));
+        }
+        script
+    };
+    warn_of_skipped_checks(table, source, &mut script);
+    Ok(script)
 }
 
 fn parse_without_directives<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {

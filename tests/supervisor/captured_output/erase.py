@@ -1,5 +1,6 @@
 # Tries each way to erase or overwrite its own output, and prints a numbered line after each.
 # With the argument `node` it then answers as a node, and with `server` it sleeps.
+# A further argument `hidden` makes it undumpable, which hides its files from a supervisor that is not root.
 import contextlib
 import ctypes
 import fcntl
@@ -23,11 +24,14 @@ with open(f"{links}/filler", "w") as filler:
 source = os.open(f"{links}/filler", os.O_RDONLY)
 libc = ctypes.CDLL(None)
 FILLER = b"\n" * 40
+PR_SET_DUMPABLE = 4
+if "hidden" in sys.argv:
+    libc.prctl(PR_SET_DUMPABLE, 0, 0, 0, 0)
 
 
 def rewound():
     fcntl.fcntl(fd, fcntl.F_SETFL, os.O_NONBLOCK)
-    fcntl.fcntl(fd, fcntl.F_SETFL, 0)
+    fcntl.fcntl(copy, fcntl.F_SETFL, 0)
     os.lseek(fd, 0, os.SEEK_SET)
     return fd
 

@@ -98,6 +98,20 @@ fn a_file_from_outside_the_working_directory_is_saved() {
 
 #[needs(ptrace)]
 #[test]
+fn a_moved_file_fails_a_run_that_denies_warnings() {
+    for (command, code) in [("mv ada/notes /run", 1), ("mv ada/notes {data}", 1), ("cp ada/notes {data}", 0)] {
+        for arguments in [&["script.txt"][..], &["test", "--scripts", "hw"]] {
+            let workspace = workspace(&format!("exec s1 \"{command}\"\nexpect exec s1 \"echo a\" == a"));
+            fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();
+            let outcome = workspace.master(&[arguments, &["--deny-warnings"]].concat());
+            assert_eq!(outcome.code, Some(code), "{command}: {outcome:?}");
+            assert_eq!(outcome.text.contains("files that s1 took away"), code == 1, "{command}: {outcome:?}");
+        }
+    }
+}
+
+#[needs(ptrace)]
+#[test]
 fn a_passing_test_names_the_saved_file() {
     let workspace = workspace("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");
     fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();

@@ -19,8 +19,8 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
         experiment.recheck_outputs()?;
     }
-    if experiment.settings.compares_outputs && (is_fault || statement.command.topic == Topic::Clients) {
-        experiment.cluster.end_startup_output()?;
+    if experiment.settings.compares_outputs && is_fault && facts.joins.is_none() {
+        experiment.cluster.note_fault_for_consoles();
     }
     experiment.note_intact_disks();
     let earlier_results = experiment.reports.checks.results();

@@ -1,4 +1,5 @@
-//! Reports the gaps that are certain only at the end of a run: stalls that missed, and assertions that nobody read.
+//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, and
+//! files that nodes took from the user.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,6 +24,16 @@ pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.report_gap(gap)?;
     }
     Ok(())
+}
+
+/// Returns a gap for each node that has moved files of the user. The nodes must have ended.
+pub fn moved_file_gaps(experiment: &Experiment) -> Vec<Gap> {
+    let gap = |node| {
+        let node = experiment.render(node);
+        let message = format!("the next run will not find the files that {node} took away; let it copy them instead");
+        Gap::warning(GapKind::Other, message)
+    };
+    experiment.cluster.spawner.save_all_user_files().into_iter().map(gap).collect()
 }
 
 /// Returns a gap if a file on the command line of a server without a supervisor has assertions.

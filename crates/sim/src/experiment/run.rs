@@ -28,7 +28,7 @@ use crate::experiment::commands::programs::detect_leader;
 use crate::experiment::commands::stalls::check_stalled_node;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
 use crate::experiment::execution::{await_compared_outputs, await_consoles, execute, report_held_exits, settle};
-use crate::experiment::final_gaps::report_final_gaps;
+use crate::experiment::final_gaps::{moved_file_gaps, report_final_gaps};
 use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
@@ -300,6 +300,7 @@ impl Runner {
         }
         let Experiment { evidence, settings, cluster, .. } = experiment;
         cluster.may_have_disks = settings.wants_disks;
+        cluster.follows_startup_output = settings.compares_outputs;
         cluster.crashes_at_calls.append(&mut settings.crashes_at_calls);
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
@@ -557,6 +558,8 @@ impl Runner {
             self.experiment.print_stacks("", false);
         }
         self.shut_down()?;
+        let moved_files = moved_file_gaps(&self.experiment);
+        self.experiment.report_gaps(moved_files)?;
         // Programs may have written more while they exited.
         self.experiment.report_sanitizer_gaps()
     }

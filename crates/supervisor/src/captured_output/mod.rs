@@ -8,16 +8,24 @@
 
 pub mod state;
 
-use std::{fs, io};
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 
 use nix::libc;
 use splitbrain_disk::HostInode;
 
-use crate::captured_output::state::STREAMS;
+use crate::arch::Stat;
 use crate::descriptors::{Descriptor, FileKind, fd_link};
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
+use crate::namespaces::path_map::{LastLink, PathMap};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
+
+struct InodeAndLength {
+    inode: HostInode,
+    length: u64,
+}
 
 impl Supervisor {
     /// Executes an `F_SETFL` on the log with `O_APPEND` added, in a stop that does not count.
@@ -34,32 +42,92 @@ impl Supervisor {
         if syscall.number() != libc::SYS_fcntl || command as i32 != libc::F_SETFL || flags & append != 0 {
             return None;
         }
-        let is_log = match fs::metadata(fd_link(tid, syscall.fd())) {
-            Ok(file) => self.captured_output.log == Some(HostInode::of(&file)),
-            Err(_) => STREAMS.contains(&syscall.fd()) && self.tasks.process_of(tid).command.is_none(),
-        };
+        let is_log =
+            self.status_of_fd(tid, syscall.fd()).is_some_and(|file| self.captured_output.log == Some(file.inode));
         is_log.then(|| syscall.with_arg(2, flags | append))
     }
 
     /// Moves the position of an fd to the end before a write, if it is the output of a command.
     pub fn seek_to_end_of_output(&self, tid: Tid, file: &Descriptor) {
         let may_be_elsewhere = if matches!(file.kind, FileKind::Unknown) {
-            STREAMS.contains(&file.fd) && self.tasks.process_of(tid).command.is_some()
+            self.tasks.process_of(tid).command.is_some() && self.is_output(tid, file)
         } else {
             self.captured_output.of_commands.contains(&file.inode)
                 && self.open_file(tid, file).is_none_or(|open| open.position != open.metadata.len())
         };
         if may_be_elsewhere && let Ok(mut thread) = self.inject(tid) {
-            // This fails only for a hidden file that is a pipe.
+            // This cannot fail for a regular file.
             let _ = thread.syscall(libc::SYS_lseek, &[file.fd.0 as u64, 0, libc::SEEK_END as u64]);
         }
     }
 
     /// Returns the offset at which a positioned write must take place, if the fd is captured output.
     pub fn end_of_output(&self, tid: Tid, file: &Descriptor) -> Option<u64> {
-        if !self.captured_output.contains(file.inode) {
+        if !self.is_output(tid, file) {
             return None;
         }
-        fs::metadata(fd_link(tid, file.fd)).ok().map(|file| file.len())
+        self.status_of_fd(tid, file.fd).map(|file| file.length)
+    }
+
+    /// Returns whether an fd is captured output.
+    pub fn is_output(&self, tid: Tid, file: &Descriptor) -> bool {
+        if matches!(file.kind, FileKind::Unknown) {
+            return self.is_hidden_output(tid, file.fd);
+        }
+        self.captured_output.contains(file.inode)
+    }
+
+    /// Returns whether a path leads a thread to captured output.
+    pub fn is_output_at(&self, tid: Tid, path: &Path) -> bool {
+        let path = as_seen_by(tid, path);
+        match fs::metadata(&path) {
+            Ok(file) => self.captured_output.contains(HostInode::of(&file)),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                fd_named_by(&path).is_some_and(|fd| self.is_hidden_output(tid, fd))
+            }
+            Err(_) => false,
+        }
+    }
+
+    fn is_hidden_output(&self, tid: Tid, fd: Fd) -> bool {
+        self.status_of_fd(tid, fd).is_some_and(|file| self.captured_output.contains(file.inode))
+    }
+
+    fn status_of_fd(&self, tid: Tid, fd: Fd) -> Option<InodeAndLength> {
+        match fs::metadata(fd_link(tid, fd)) {
+            Ok(file) => Some(InodeAndLength { inode: HostInode::of(&file), length: file.len() }),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => self.status_of_hidden_fd(tid, fd),
+            Err(_) => None,
+        }
+    }
+
+    /// A process that is not dumpable hides its files from the supervisor, so its own thread must examine them.
+    fn status_of_hidden_fd(&self, tid: Tid, fd: Fd) -> Option<InodeAndLength> {
+        let memory = &self.tasks.process_of(tid).memory;
+        let scratch = self.scratch(tid);
+        let overwritten = memory.peek_bytes(scratch, size_of::<Stat>());
+        self.inject(tid).ok()?.syscall(libc::SYS_fstat, &[fd.0 as u64, scratch]).ok()?;
+        let status = memory.peek::<Stat>(scratch);
+        memory.poke_bytes(scratch, &overwritten);
+        let Stat { st_dev, st_ino, st_size, .. } = status?;
+        Some(InodeAndLength { inode: HostInode { device: st_dev, inode: st_ino }, length: st_size })
+    }
+}
+
+/// Returns the fd in a path such as `/proc/7/fd/1`.
+fn fd_named_by(path: &Path) -> Option<Fd> {
+    if !path.starts_with("/proc") || !path.parent()?.ends_with("fd") {
+        return None;
+    }
+    path.file_name()?.to_str()?.parse().ok().map(Fd)
+}
+
+/// Follows the symbolic links in a path, because `/proc/self` in their targets would mean the supervisor.
+fn as_seen_by(tid: Tid, path: &Path) -> PathBuf {
+    let bytes = path.as_os_str().as_encoded_bytes();
+    let resolved = PathMap::new(&[]).resolve(tid, PathBuf::new(), bytes, LastLink::Follow).on_host;
+    match resolved.strip_prefix("/proc/self").or_else(|_| resolved.strip_prefix("/proc/thread-self")) {
+        Ok(inside) => Path::new("/proc").join(tid.to_string()).join(inside),
+        Err(_) => resolved,
     }
 }

@@ -47,6 +47,9 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path) -> Gap {
         OutsideUse::PossibleData => {
             (Impact::Warning, format!("wrote {file} before its crash, and no data in {{data}}"))
         }
+        OutsideUse::OnlySource => {
+            (Impact::Warning, format!("ran a command after its crash that read {file} and nothing in {{data}}"))
+        }
         OutsideUse::NotFollowed => {
             let count = grouped(MAX_OUTSIDE_FILES as u64);
             (Impact::LaterChecks, format!("wrote {file} and at least {count} other files outside {{data}}"))

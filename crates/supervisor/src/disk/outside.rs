@@ -113,6 +113,9 @@ impl Supervisor {
     pub(super) fn note_outside_write(&mut self, tid: Tid, file: &Descriptor, request: &RequestedWrite) {
         let (inode, writer) = (file.inode, self.actor_of(tid));
         let Some(outside) = self.outside_files() else { return };
+        if request.offset.is_some() {
+            outside.note_random_access(inode);
+        }
         let is_stderr = || fs::metadata(fd_link(tid, STDERR)).is_ok_and(|stderr| HostInode::of(&stderr) == inode);
         if !outside.has_unsynced_data(inode) && is_stderr() {
             // This is a log, whatever its name is and whoever reads it.
@@ -151,7 +154,24 @@ impl Supervisor {
     pub(super) fn note_outside_read(&mut self, tid: Tid, file: HostInode, access: &Path) {
         let reader = self.actor_of(tid);
         if let Some(disk) = &mut self.disk
-            && let Some((usage, path)) = disk.notes.outside.use_by(reader, file, access)
+            && let Some((usage, path)) = disk.notes.outside.note_read(reader, file, access)
+        {
+            disk.report_outside_file(usage, &path);
+        }
+    }
+
+    /// Notes that a process opens or examines a path, which may be in the data directory.
+    pub fn note_lookup_on_disk(&mut self, path: &Path) {
+        let Some(disk) = self.disk.as_mut().filter(|disk| disk.notes.outside.is_disk_unread()) else { return };
+        // The directories above a missing file may be lost too.
+        if path.ancestors().any(|entry| disk.name_of_entry(entry).is_some()) {
+            disk.notes.outside.note_disk_lookup();
+        }
+    }
+
+    pub fn note_end_of_script_command(&mut self) {
+        if let Some(disk) = &mut self.disk
+            && let Some((usage, path)) = disk.notes.outside.note_command_end()
         {
             disk.report_outside_file(usage, &path);
         }

@@ -169,6 +169,9 @@ impl Supervisor {
             let [_, stderr] = output_files(number);
             self.sanitizers.scan_request(&network.config.output_directory.join(stderr));
         }
+        if is_script_command(number) {
+            self.note_end_of_script_command();
+        }
     }
 
     /// Logs what background processes have written since their command exited.

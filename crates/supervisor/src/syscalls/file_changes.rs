@@ -130,7 +130,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
     let (path, rewritten) = target(supervisor, tid, syscall, arg)?;
-    if supervisor.captured_output.is_at(tid, &path.for_supervisor) {
+    if supervisor.is_output_at(tid, &path.for_supervisor) {
         // The program takes it for a regular file, so it would not expect an error.
         return Ok(Return(0));
     }

@@ -47,7 +47,7 @@ pub fn sync(supervisor: &mut Supervisor, _: Tid, _: &Registers) -> Handled {
 /// depend on the host's writeback. So the file counts as modified now, and at each `msync`.
 pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, Fd::from_arg(syscall.args()[4]))?;
-    if supervisor.captured_output.contains(file.inode) {
+    if supervisor.is_output(tid, &file) {
         return Err(Errno::NODEV);
     }
     on_success(*syscall, move |supervisor, address| {

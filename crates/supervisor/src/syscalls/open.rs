@@ -56,9 +56,10 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             {
                 return supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed());
             }
+            supervisor.note_lookup_on_disk(&path.for_supervisor);
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
             let mut allowed = flags - OFlags::DIRECT;
-            if may_overwrite(flags) && supervisor.captured_output.is_at(tid, &path.for_supervisor) {
+            if may_overwrite(flags) && supervisor.is_output_at(tid, &path.for_supervisor) {
                 allowed = (allowed - OFlags::TRUNC) | OFlags::APPEND;
             }
             let is_rewritten = path.is_translated || allowed != flags;

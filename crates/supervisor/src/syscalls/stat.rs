@@ -126,6 +126,7 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         }
         PathTarget::Host(path) => path,
     };
+    supervisor.note_lookup_on_disk(&path.for_supervisor);
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
         _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {

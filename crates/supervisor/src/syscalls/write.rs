@@ -35,6 +35,9 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             supervisor.note_modified(file.inode);
             append_to_output(supervisor, tid, syscall, &file)
         }
+        FileKind::Unknown if is_positioned(syscall) && supervisor.is_output(tid, &file) => {
+            append_to_output(supervisor, tid, syscall, &file)
+        }
         FileKind::Regular if syscall.args()[2] != 0 => {
             supervisor.before_change_through(tid, file.fd, file.inode);
             let write = supervisor.begin_disk_write(tid, &file, &|it| request_of_write(it, tid, syscall))?;
@@ -52,9 +55,13 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     }
 }
 
+fn is_positioned(syscall: &Registers) -> bool {
+    [libc::SYS_pwrite64, libc::SYS_pwritev, libc::SYS_pwritev2].contains(&syscall.number())
+}
+
 /// Writes to the end of captured output, whatever the position or the offset is.
 fn append_to_output(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-    if [libc::SYS_pwrite64, libc::SYS_pwritev, libc::SYS_pwritev2].contains(&syscall.number()) {
+    if is_positioned(syscall) {
         let end = supervisor.end_of_output(tid, file).ok_or(Errno::SPIPE)?;
         return Ok(PassAs(syscall.with_arg(3, end), Box::new(|_, _| ())));
     }
@@ -65,7 +72,7 @@ fn append_to_output(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file
 fn before_copy(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, target: &Descriptor) -> Result<(), Errno> {
     let has_offset =
         [libc::SYS_splice, libc::SYS_copy_file_range].contains(&syscall.number()) && syscall.args()[3] != NULL;
-    if has_offset && supervisor.captured_output.contains(target.inode) {
+    if has_offset && supervisor.is_output(tid, target) {
         // The program then falls back on writes, as it does for a pipe.
         return Err(Errno::INVAL);
     }
@@ -215,6 +222,10 @@ pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let files = [from, to].map(|fd| supervisor.descriptor(tid, Fd::from_arg(fd)).ok());
     let [Some(source), Some(target)] = files.map(|file| file.filter(|file| matches!(file.kind, FileKind::Regular)))
     else {
+        // The files of a process that is not dumpable are of an unknown kind.
+        if let Ok(target) = supervisor.descriptor(tid, Fd::from_arg(to)) {
+            before_copy(supervisor, tid, syscall, &target)?;
+        }
         return Ok(PassThrough);
     };
     let is_appending = target.flags(tid).contains(OFlags::APPEND);

@@ -33,6 +33,8 @@ pub struct NodeConsole {
     pub last_activity: Time,
     /// Whether a read has left out output, until the cluster reports that.
     pub has_skipped_output: bool,
+    /// Whether an action of the script may have caused the packets that the node sends.
+    pub is_affected: bool,
     path: PathBuf,
     /// Opened at the first read, which most consoles without a terminal never get.
     log: Option<File>,

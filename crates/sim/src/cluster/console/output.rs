@@ -18,8 +18,10 @@ pub struct ConsoleOutput {
     old: usize,
     /// The incomplete line before the first typed line. `None` until a line is typed.
     prompt: Option<String>,
-    /// The offset at which the script first did something to the cluster that this program could respond to.
+    /// The offset at which an action of the script first reached the program: see `simulation/startup_output.rs`.
     startup_end: Option<usize>,
+    /// The offset at which a command began on the program's node, unless the program printed nothing while that ran.
+    command_start: Option<usize>,
 }
 
 /// The output between an offset and the present.
@@ -60,10 +62,28 @@ impl ConsoleOutput {
         text.strip_suffix(self.prompt.as_deref().unwrap_or_default()).unwrap_or(text).trim().to_owned()
     }
 
-    /// Returns whether the program has printed nothing since the script first gave the cluster something to do.
+    /// Returns whether the program has printed something since an action of the script first reached it.
     #[must_use]
-    pub fn has_only_startup_output(&self) -> bool {
-        self.startup_end.is_none_or(|startup_end| self.since(startup_end).text.trim().is_empty())
+    pub fn has_responded(&self) -> bool {
+        self.has_text_after(self.startup_end)
+    }
+
+    /// Returns whether the program has printed something while a command ran on its node.
+    #[must_use]
+    pub fn has_printed_during_command(&self) -> bool {
+        self.has_text_after(self.command_start)
+    }
+
+    fn has_text_after(&self, offset: Option<usize>) -> bool {
+        offset.is_some_and(|offset| !self.since(offset).text.trim().is_empty())
+    }
+
+    pub(in crate::cluster) fn note_command_start(&mut self) {
+        self.command_start.get_or_insert(self.end);
+    }
+
+    pub(in crate::cluster) fn note_command_end(&mut self) {
+        self.command_start.take_if(|start| *start == self.end);
     }
 
     pub(in crate::cluster) fn is_starting(&self) -> bool {
@@ -92,10 +112,10 @@ impl ConsoleOutput {
     pub fn note_own_line(&mut self) {
         self.prompt.get_or_insert_with(|| self.text.rsplit('\n').next().unwrap_or_default().trim().to_owned());
         self.typed = self.end;
+        self.end_startup();
     }
 
     pub(in crate::cluster) fn note_other_line(&mut self) {
-        self.end_startup();
         self.old = self.checked;
     }
 

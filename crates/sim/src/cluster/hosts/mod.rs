@@ -38,6 +38,7 @@ pub use waits::{OngoingWait, RunPosition, Waits};
 pub use wall_clock::WallClock;
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::placeholders::fill_in;
@@ -242,6 +243,11 @@ pub trait Spawner {
 
     /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
     fn save_user_files(&self, _name: NodeName) {}
+
+    /// Saves the user's files in all directories of the nodes, which have ended. Returns the nodes that have moved any.
+    fn save_all_user_files(&self) -> BTreeSet<NodeName> {
+        BTreeSet::new()
+    }
 
     /// Saves the stacks of programs at a failure. Returns the lines to print under it.
     fn save_stacks(&self, _failure: &FailureMoment<'_>) -> String {

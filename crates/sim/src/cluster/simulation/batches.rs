@@ -50,8 +50,10 @@ impl SimulatedCluster {
             && self.steps.in_this_instant + MAX_OFFERS < limits::STEPS_IN_AN_INSTANT
             && self.queue.length() < limits::EVENTS_DUE / 2;
         let now = self.now;
+        let awaits_end_of_startup = self.awaits_end_of_startup(name);
         let node = self.node(name);
-        let is_log_followed = node.readiness().is_some()
+        let is_log_followed = awaits_end_of_startup
+            || node.readiness().is_some()
             || node.console.as_ref().is_some_and(|it| it.kind == ConsoleKind::Terminal || it.awaited.is_some());
         let takes_all = name.is_server() && node.runs() && node.pending_crash.is_none() && !node.disk.is_slow(now);
         is_undisturbed && is_within_limits && takes_all && !is_log_followed

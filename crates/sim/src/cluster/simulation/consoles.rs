@@ -55,6 +55,7 @@ impl SimulatedCluster {
             if other == name {
                 console.awaited = Some(AwaitedResponse { since: now, cause: ResponseCause::TypedLine });
                 console.last_activity = now;
+                console.is_affected = true;
             }
         }
         self.awaited_consoles.insert(name);
@@ -71,20 +72,6 @@ impl SimulatedCluster {
             self.read_console(name)?;
         }
         Ok(self.nodes.get_mut(name).and_then(|node| node.console.as_mut()).map(|console| &mut console.output))
-    }
-
-    /// Marks all that programs have printed so far as their start-up output, unless that has ended before.
-    ///
-    /// # Errors
-    /// If a log cannot be read.
-    pub fn end_startup_output(&mut self) -> Result<(), RunError> {
-        for name in self.node_names() {
-            let is_starting = self.node(name).console.as_ref().is_some_and(|console| console.output.is_starting());
-            if is_starting && let Some(output) = self.console_output(name)? {
-                output.end_startup();
-            }
-        }
-        Ok(())
     }
 
     /// Ends the waits for responses that are complete, and returns what is left.

@@ -251,6 +251,7 @@ impl SimulatedCluster {
         errors: ErrorStream,
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
+        self.note_command_start(name)?;
         let number = self.numbers.control + 1;
         if self.capabilities(name).network
             && let Some(supervisor) = self.node(name).supervisor()
@@ -273,6 +274,7 @@ impl SimulatedCluster {
     /// # Errors
     /// If the output cannot be read.
     pub fn result_of_command(&mut self, name: NodeName, command: NodeCommand) -> Result<CommandResult, RunError> {
+        self.note_command_end(name)?;
         let (result, late_output) = command.result()?;
         if let (Some(output), Some(program)) = (late_output, self.node(name).device()) {
             program.keep_late_output(output);

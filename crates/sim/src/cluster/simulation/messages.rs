@@ -197,6 +197,7 @@ impl SimulatedCluster {
             }
         }
         self.count(&message, |counts| &mut counts.delivered);
+        self.note_arrival_for_console(&message)?;
         let MessageDue { number, from, to, ref payload, .. } = message;
         if let Payload::Packet(packet) = payload {
             self.count_step()?;

@@ -63,6 +63,7 @@ mod recovery;
 mod reruns;
 mod sanitizers;
 mod stall_log;
+mod startup_output;
 mod state;
 mod steps;
 mod tcp;

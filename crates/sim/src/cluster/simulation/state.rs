@@ -44,6 +44,8 @@ pub struct SimulatedCluster {
     pub depends_on_revision: bool,
     /// Whether the run simulates the disks of supervised programs.
     pub may_have_disks: bool,
+    /// Whether a check must know where the start-up output of programs ends.
+    pub(crate) follows_startup_output: bool,
     /// The crashes at disk calls whose commands the script has not reached, in its order.
     pub(crate) crashes_at_calls: Vec<CrashAtCall>,
     /// The services that have started, for the names in messages.

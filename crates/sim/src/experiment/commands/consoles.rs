@@ -199,10 +199,17 @@ pub fn check_equal_outputs(
 
 /// Warns if equal outputs are only banners, which a broken program prints as well.
 fn warn_of_startup_output(experiment: &mut Experiment, servers: &[NodeName]) -> Result<(), RunError> {
+    let mut have_all_printed_during_commands = true;
     for server in servers {
-        if experiment.cluster.console_output(*server)?.is_some_and(|output| !output.has_only_startup_output()) {
+        let Some(output) = experiment.cluster.console_output(*server)? else { continue };
+        if output.has_responded() {
             return Ok(());
         }
+        have_all_printed_during_commands &= output.has_printed_during_command();
+    }
+    // A command may have nothing to do with the program on its node, so one such server is not enough.
+    if have_all_printed_during_commands {
+        return Ok(());
     }
     let message = "`expect outputs equal` compared only what the servers printed when they started; first make them \
                    print their state, as with `all: COMMAND`";

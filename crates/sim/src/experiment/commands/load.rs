@@ -54,7 +54,7 @@ impl Command for SetLoad {
         let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
         let servers = servers.transpose()?;
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
-            return experiment.conclude("load", outcome);
+            return experiment.report_outcome("load", outcome);
         }
         let now = experiment.cluster.now();
         let timeout = request_timeout(experiment);

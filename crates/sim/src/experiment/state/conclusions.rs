@@ -22,6 +22,11 @@ impl Experiment {
             // After `!`, the check is `!` itself.
             self.reports.checks.count(name, &outcome);
         }
+        self.report_outcome(name, outcome)
+    }
+
+    /// Reports a result without counting it, as for a command that is no check.
+    pub fn report_outcome(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
         match outcome {
             CheckOutcome::Held(examined) => {
                 log::debug!(target: SCRIPT, "t={} `{name}` held: {}", self.cluster.now(), examined.description());
