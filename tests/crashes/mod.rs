@@ -261,8 +261,36 @@ fn a_request_from_another_node_examines_the_server() {
     let project = Project::new(&format!("{start}{LOAD}crash s1\nrestart s1\n{ask}\n"));
     fs::write(project.0.path().join("server.py"), server).unwrap();
     fs::write(project.0.path().join("ask.py"), "import socket\nsocket.create_connection(('s1', 80)).recv(1)").unwrap();
-    let line = "evidence: data checked at 1 point, 1 run, 1 check held; load: 2 disk calls, 1 failure excused\n";
-    assert_says(&project.crashes(&["--calls", "1"]), 0, line);
+    let line = "evidence: in 1 run, 1 check held; the restarted server was checked at 1 crash point; the load made 2 \
+                disk calls; the crashes made 1 command fail, which is allowed\n";
+    assert_says(&project.crashes(&["--calls", "1", "--deny-warnings"]), 0, line);
+}
+
+const BLIND: &str = "the checks pass even if the crash erases all data of s1";
+
+#[needs(ptrace)]
+#[test]
+fn a_command_that_misses_the_loss_of_all_data_is_a_warning() {
+    let load = "exec s1 \"sh -c 'echo a > {data}/a; sync; ln -s {data}/a /tmp/saved'\"\n";
+    let project = |check| Project::new(&format!("{START}{load}{}", ENDING.replace("true", check)));
+    assert_says(&project("true").crashes(&["--calls", "1"]), 0, BLIND);
+    assert_says(&project("true").crashes(&["--calls", "1", "--deny-warnings"]), 1, BLIND);
+    let sound = project("sh -c 'test ! -L /tmp/saved || test -s /tmp/saved'");
+    assert_says(&sound.crashes(&["--calls", "1", "--deny-warnings"]), 0, "failed: 0");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_node_that_has_only_had_heartbeats_does_not_show_the_data() {
+    let server = "import socket, time\ns = socket.socket(type=socket.SOCK_DGRAM)\ns.bind(('', 80))\nwhile True:\n \
+                  time.sleep(0.3)\n for node in 's2', 'c1': s.sendto(b'alive', (node, 80))\n";
+    let start = "run \"python3 -S server.py\" network=ip\ncluster servers=2 clients=1\n";
+    for check in ["exec s2 \"ls {data}\"", "exec c1 \"true\"", "expect not output s2 contains corrupt"] {
+        let project = Project::new(&format!("{start}{LOAD}crash s1\nrestart s1\nwait 1s\n{check}\n"));
+        fs::write(project.0.path().join("server.py"), server).unwrap();
+        assert_says(&project.crashes(&["--calls", "1", "--deny-warnings"]), 1, BLIND);
+    }
 }
 
 #[needs(ptrace)]

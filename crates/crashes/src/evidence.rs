@@ -3,7 +3,8 @@
 //! The restarted server *knows* that data, and so does each node that has since received a message from a node that
 //! knows it. A check counts if it has examined such a node. That a server is alive says nothing about its data.
 //!
-//! Deliberately missing: what a command does at its node. `exec s1 "true"` counts.
+//! Deliberately missing: what a command does at its node, and what a message contains. So `exec s1 "true"` and a check
+//! of a peer are only [possible](Examination::Possible) examinations, which the sweep tests by erasing the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,38 +14,84 @@ use splitbrain_explore::is_check;
 use splitbrain_script::{Claim, Phase, Target};
 use splitbrain_sim::experiment::{FaultMark, Statement};
 
+/// How a command can name the data directory.
+const DATA_DIRECTORY_NAMES: [&str; 2] = ["{data}", "SPLITBRAIN_DATA"];
+
+/// How close the checks have come to the recovered data.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Examination {
+    #[default]
+    Missing,
+    /// A check has looked at a node that knows the data, but perhaps not at the data.
+    Possible,
+    /// A check has seen the server's state, output or response, or has run there with its data directory.
+    Direct,
+}
+
 /// What is known of the data after one crash.
 #[derive(Default)]
 pub(super) struct RecoveredData {
-    /// Empty until the server is restarted.
+    /// `None` until the server is restarted.
+    server: Option<NodeName>,
     known_to: BTreeSet<NodeName>,
-    /// Whether a client operation has got a response from a node that knows the data.
-    is_in_history: bool,
-    /// Whether a check has examined a node that knows the data.
-    pub is_checked: bool,
+    /// The clients that have got a message from the server itself, since their last command began.
+    served_clients: BTreeSet<NodeName>,
+    /// What a check of the client operations so far would examine.
+    of_history: Examination,
+    pub examination: Examination,
 }
 
 impl RecoveredData {
     pub fn note_restart(&mut self, server: NodeName) {
+        self.server = Some(server);
         self.known_to.insert(server);
     }
 
     pub fn is_restarted(&self) -> bool {
-        !self.known_to.is_empty()
+        self.server.is_some()
+    }
+
+    /// Returns whether a check has examined a node that knows the data.
+    pub fn is_checked(&self) -> bool {
+        self.examination != Examination::Missing
     }
 
     pub fn note_message(&mut self, from: NodeName, to: NodeName) {
         if self.known_to.contains(&from) {
             self.known_to.insert(to);
         }
+        // A message to another server may be a heartbeat.
+        if self.server == Some(from) && !to.is_server() {
+            self.served_clients.insert(to);
+        }
+    }
+
+    pub fn note_command_start(&mut self, node: NodeName) {
+        self.served_clients.remove(&node);
     }
 
     pub fn note(&mut self, sighting: &Sighting) {
-        match sighting {
-            Sighting::Check(nodes) => self.is_checked |= nodes.iter().any(|node| self.known_to.contains(node)),
-            Sighting::CheckOfAllServers => self.is_checked |= self.is_restarted(),
-            Sighting::CheckOfHistory => self.is_checked |= self.is_in_history,
-            Sighting::Operation(client) => self.is_in_history |= self.known_to.contains(client),
+        let examination = match sighting {
+            Sighting::Check(nodes) => nodes.iter().map(|node| self.examination_at(*node)).max().unwrap_or_default(),
+            Sighting::OpaqueCommand(node) if self.server == Some(*node) => Examination::Possible,
+            Sighting::OpaqueCommand(node) => self.examination_at(*node),
+            Sighting::CheckOfAllServers => self.server.map_or(Examination::Missing, |_| Examination::Direct),
+            Sighting::CheckOfHistory => self.of_history,
+            Sighting::Operation(client) => {
+                self.of_history = self.of_history.max(self.examination_at(*client));
+                return;
+            }
+        };
+        self.examination = self.examination.max(examination);
+    }
+
+    fn examination_at(&self, node: NodeName) -> Examination {
+        if self.server == Some(node) || self.served_clients.contains(&node) {
+            Examination::Direct
+        } else if self.known_to.contains(&node) {
+            Examination::Possible
+        } else {
+            Examination::Missing
         }
     }
 }
@@ -52,6 +99,8 @@ impl RecoveredData {
 /// A moment at which the script has looked at nodes.
 pub(super) enum Sighting {
     Check(Vec<NodeName>),
+    /// A check by a command that does not name the data directory of its node.
+    OpaqueCommand(NodeName),
     CheckOfAllServers,
     /// A check of the client operations so far.
     CheckOfHistory,
@@ -81,8 +130,8 @@ pub(super) struct CheckTracker {
     is_in_line: bool,
     /// Whether the last event of the script was that a `when` has triggered.
     is_triggered: bool,
-    /// The numbers of the commands at nodes whose results are checked.
-    commands: BTreeSet<u64>,
+    /// What the end of each command whose result is checked will show, by its number.
+    commands: BTreeMap<u64, Sighting>,
     workload_clients: BTreeSet<NodeName>,
 }
 
@@ -108,15 +157,15 @@ impl CheckTracker {
         match *event {
             Event::Script(event) => return self.note_script_event(&event),
             // After the last line, only a workload begins commands.
-            Event::Node(_, NodeEvent::CommandStarted { number, .. })
+            Event::Node(node, NodeEvent::CommandStarted { number, text })
                 if checks_responses || self.is_triggered || !self.is_in_line =>
             {
-                self.commands.insert(number);
+                let names_data = DATA_DIRECTORY_NAMES.iter().any(|name| text.contains(name));
+                let sighting = if names_data { Sighting::Check(vec![node]) } else { Sighting::OpaqueCommand(node) };
+                self.commands.insert(number, sighting);
             }
-            Event::Node(node, NodeEvent::CommandEnded { number, code: Some(_), .. })
-                if self.commands.remove(&number) =>
-            {
-                return Some(Sighting::Check(vec![node]));
+            Event::Node(_, NodeEvent::CommandEnded { number, code: Some(_), .. }) => {
+                return self.commands.remove(&number);
             }
             Event::Node(node, NodeEvent::Step { .. }) if self.current == Some(Subject::History) => {
                 return Some(Sighting::Check(vec![node]));

@@ -31,7 +31,7 @@ pub(super) fn test_point(
         let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(None) };
         let crash = run.crashes_of(plan.rewrite.server).nth(plan.earlier_crashes);
         let lost = crash.map(|crash| crash.losses.clone());
-        let is_data_checked = crash.is_some_and(|crash| crash.data.is_checked);
+        let is_data_checked = crash.is_some_and(|crash| crash.data.is_checked());
         Ok(Some(OutcomeRun { outcome, edited, run, lost, is_data_checked }))
     };
     let Some(first) = test(CrashOutcome::Keeps(KeptChanges::Nothing))? else { return Ok(None) };

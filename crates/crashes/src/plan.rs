@@ -7,6 +7,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::program_disk::DiskCall;
 use splitbrain_explore::SearchError;
 
+use crate::evidence::Examination;
 use crate::runner::ObservedRun;
 use crate::script::{CrashRewrite, CrashScript};
 
@@ -22,8 +23,8 @@ pub(super) struct SeedPlan {
     pub numbers: RangeInclusive<u64>,
     /// Whether a workload, if there is one, has acknowledged writes in the first run.
     pub has_writes: bool,
-    /// Whether a check has examined the recovered data in the first run.
-    pub is_data_checked: bool,
+    /// How the checks have examined the recovered data in the first run.
+    pub examination: Examination,
     /// Whether the first run has failed after its crash.
     pub has_failed: bool,
     /// The points to test.
@@ -85,7 +86,7 @@ impl SeedPlan {
             earlier_crashes,
             numbers,
             has_writes: !run.has_nothing_to_lose,
-            is_data_checked: crash.data.is_checked,
+            examination: crash.data.examination,
             has_failed: run.failure.is_some(),
             points,
         })

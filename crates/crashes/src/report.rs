@@ -10,6 +10,7 @@ use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
+use crate::evidence::Examination;
 use crate::outcomes::OutcomeRun;
 use crate::plan::{PlannedPoint, SeedPlan};
 use crate::runner::{ObservedRun, PointFailure};
@@ -145,6 +146,11 @@ pub(super) struct PointResults {
 }
 
 impl PointResults {
+    /// Returns whether points were tested, and all of them have passed.
+    pub fn have_all_passed(&self) -> bool {
+        self.tested > 0 && self.failed + self.undecided == 0
+    }
+
     /// Adds gaps of the whole sweep.
     pub fn add_gaps<'g>(&mut self, gaps: impl IntoIterator<Item = &'g Gap>) {
         self.gaps.extend(gaps.into_iter().cloned());
@@ -209,7 +215,7 @@ fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
              read the data with `expect exec` or `exec`, on {server} or through a request to it"
         );
         // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
-        let is_sound = plans.iter().any(|plan| plan.is_data_checked);
+        let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing);
         gaps.push(Gap::new(GapKind::NoEvidence, if is_sound { Impact::Warning } else { Impact::Undecided }, message));
     }
     gaps
@@ -236,9 +242,10 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
 
 impl CrashReport {
     pub(super) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> Self {
+        let have_all_passed = results.have_all_passed();
         let PointResults { tested, failed, undecided, numbers, first_points, mut gaps, mut evidence } = results;
         evidence.disk_calls = plans.iter().map(|plan| plan.numbers.end() - plan.numbers.start()).sum();
-        if tested > 0 && failed + undecided == 0 {
+        if have_all_passed {
             gaps.extend(gaps_of_pass(plans, &evidence));
         }
         let mut groups = Vec::new();
@@ -346,14 +353,19 @@ impl Display for CrashReport {
     }
 }
 
-/// Writes `data checked at 12 points, 30 runs, 30 checks held; load: 11 disk calls, 7 failures excused`.
+/// Writes `in 30 runs, 30 checks held; the restarted server was checked at 12 crash points; the load made 11 disk calls`.
 impl Display for SweepEvidence {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        let points = counted(self.points_with_checked_data, "point");
-        write!(formatter, "data checked at {points}, {}, {}", counted(self.runs, "run"), self.checks)?;
-        write!(formatter, "; load: {}", counted(self.disk_calls, "disk call"))?;
+        let points = counted(self.points_with_checked_data, "crash point");
+        write!(formatter, "in {}, {}", counted(self.runs, "run"), self.checks)?;
+        write!(formatter, "; the restarted server was checked at {points}")?;
+        write!(formatter, "; the load made {}", counted(self.disk_calls, "disk call"))?;
         if self.excused_failures > 0 {
-            write!(formatter, ", {} excused", counted(self.excused_failures, "failure"))?;
+            write!(
+                formatter,
+                "; the crashes made {} fail, which is allowed",
+                counted(self.excused_failures, "command")
+            )?;
         }
         Ok(())
     }

@@ -238,6 +238,11 @@ impl CrashRecorder {
                     crash.losses = losses.to_vec();
                 }
             }
+            NodeEvent::CommandStarted { .. } => {
+                for crash in &mut run.crashes {
+                    crash.data.note_command_start(server);
+                }
+            }
             NodeEvent::Started { .. } => {
                 if let Some(crash) = run.last_crash(server) {
                     crash.data.note_restart(server);

@@ -1,6 +1,7 @@
 //! Checks that a script can test crash points, and edits its plan for one point.
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::DiskFault;
 use splitbrain_core::wire::program_disk::{CrashOutcome, KeptChanges};
 use splitbrain_explore::{CrashTrigger, Plan, PlanLine, SearchError, SelectedNodes, ServerAction, is_check};
 use splitbrain_script::{Source, SourceSpan};
@@ -128,6 +129,14 @@ impl CrashScript {
             lines.push(PlanLine::fault(ServerAction::Crash(SelectedNodes::Only(others.clone()))));
         }
         edited.lines.splice(since..=index, lines);
+        edited
+    }
+
+    /// Returns the plan with this seed in which the `crash` line also erases all data of the server.
+    pub(super) fn with_data_erased(&self, seed: u64, rewrite: &CrashRewrite) -> Plan {
+        let mut edited = self.plan.with_seed(seed);
+        let wipe = ServerAction::Disk(SelectedNodes::Only(vec![rewrite.server]), DiskFault::Wipe);
+        edited.lines.insert(rewrite.index + 1, PlanLine::fault(wipe));
         edited
     }
 

@@ -8,12 +8,14 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_explore::SearchError;
 use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::workers::{self, Worker};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
 
+use crate::evidence::Examination;
 use crate::outcomes::test_point;
 use crate::plan::SeedPlan;
 use crate::report::{CrashReport, PointResults};
@@ -90,8 +92,34 @@ impl CrashSweep<'_> {
             (self.progress)(SweepProgress::Testing { done, points: own.len() as u64, failed });
             Ok(())
         })?;
+        if results.lock().expect("no thread panics with it").have_all_passed() {
+            self.test_checks(&plans, &results)?;
+        }
         let results = results.into_inner().expect("no thread panics with it");
         Ok(CrashReport::new(&plans, self.shard, own.len() as u64, results))
+    }
+
+    /// Unless a check has examined the server directly, warns if the script passes even when the crash erases all data.
+    fn test_checks(&self, plans: &[SeedPlan], results: &Mutex<PointResults>) -> Result<(), SearchError> {
+        if plans.iter().any(|plan| plan.examination == Examination::Direct) {
+            return Ok(());
+        }
+        let Some(plan) = plans.iter().find(|plan| plan.examination == Examination::Possible) else { return Ok(()) };
+        self.in_parallel(&[plan], &|runner, plan| {
+            let edited = self.script.with_data_erased(plan.seed, &plan.rewrite);
+            let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(()) };
+            if run.failure.is_none() && !run.gaps.iter().any(Gap::is_undecided) {
+                let server = &plan.server_name;
+                let message = format!(
+                    "the checks pass even if the crash erases all data of {server}, so lost data would go unnoticed; \
+                     after the restart, read what the load has written: from {{data}} on {server}, or with a request \
+                     from a client to {server}"
+                );
+                let gap = Gap::warning(GapKind::NoEvidence, message);
+                results.lock().expect("no thread panics with it").add_gaps([&gap]);
+            }
+            Ok(())
+        })
     }
 
     /// Runs the script once for each seed. Returns no plan if that was interrupted.

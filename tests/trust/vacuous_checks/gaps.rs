@@ -119,7 +119,7 @@ impl Row {
         let script = format!(
             "run \"sh server.sh\" network=ip {options}\ncluster servers=1\nwait 1s\n\
              exec s1 \"sh -c 'echo a >{{data}}/a'\"\n{before}\ncrash s1\nrestart s1\nwait 1s\n{after}\n\
-             nemesis for 1ms\nexpect exec s1 \"echo a\" == a\n"
+             nemesis for 1ms\nexpect exec s1 \"sh -c 'ls {{data}}; echo read'\" contains read\n"
         );
         directory.write("scripts/s.txt", &script);
         directory.write("server.sh", SERVER);
