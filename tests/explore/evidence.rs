@@ -11,6 +11,8 @@ use crate::support::binary::{Run, golden};
 const HOSTS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2 clients=1\n";
 const STORE: &str = "cluster servers=1 clients=1\n";
 const CHECK: &str = "expect alive s1\n";
+const IDLE: &str = "hit an idle system";
+const NOT_READ: &str = "nothing read its data back";
 
 struct Project(TempDir);
 
@@ -118,18 +120,40 @@ fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
 #[ignore = "slow"]
 fn commands_that_miss_the_faults_are_a_warning() {
     let sleep = |seconds: u32| format!("exec c1 \"sleep {seconds}\"");
+    let send =
+        |count: u32| format!("exec c1 \"bash -c 'for i in $(seq {count}); do echo > /dev/udp/s1/9; sleep 0.4; done'\"");
     for (lines, words) in [
         (format!("async a = {}\nwait 2s\nnemesis for 3s\nawait a", sleep(1)), Some("over before the first fault")),
-        ("async a = exec c1 \"sleep 0.1\"\nnemesis for 3s\nawait a".to_owned(), Some("hit an idle system")),
+        ("async a = exec c1 \"sleep 0.1\"\nnemesis for 3s\nawait a".to_owned(), Some(IDLE)),
         (format!("nemesis for 3s\nasync a = {}\nawait a", sleep(1)), Some("began only after the faults")),
         (format!("nemesis begin\nmust {}\nwait 3s\nnemesis end", sleep(4)), Some("while a line blocks")),
-        (format!("nemesis begin\n{}\nwait 3s\nnemesis end", sleep(1)), None),
-        (format!("async a = {}\nwait 1s\nnemesis for 3s\nawait a", sleep(4)), None),
-        (format!("async a = {}\nawait a\nnemesis for 3s", sleep(1)), None),
-        (format!("{}\nnemesis for 3s", sleep(1)), None),
+        (format!("nemesis begin\n{}\nwait 3s\nnemesis end", send(1)), Some(IDLE)),
+        (format!("async a = {}\nasync b = {}\nnemesis for 3s\nawait a\nawait b", send(1), sleep(4)), Some(IDLE)),
+        ("nemesis begin\nasync a = exec s1 \"sleep 4\"\nwait 3s\nnemesis end".to_owned(), Some(IDLE)),
+        (format!("async a = {}\nwait 1s\nnemesis for 3s\nawait a", send(8)), None),
+        (format!("async a = {}\nawait a\nnemesis for 3s", sleep(1)), Some(NOT_READ)),
+        (format!("{}\nnemesis for 3s\nexec c1 \"true\"", sleep(1)), Some(NOT_READ)),
+        (format!("{}\nnemesis for 3s\n{}", sleep(1), send(1)), None),
     ] {
         assert_warning(&format!("{HOSTS}{lines}\n{CHECK}"), "all", words);
     }
+}
+
+#[needs(ptrace)]
+#[test]
+fn load_that_was_over_tests_only_recovery_and_only_if_it_is_read_back() {
+    let search = |check: &str| {
+        let script =
+            format!("{HOSTS}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 2s\n{check}");
+        golden(&Project::new(&script).master("explore --script s.txt --seeds 1 --faults power --deny-warnings"))
+    };
+    let said = search("exec s1 \"test -d {data}/a\"\n");
+    assert!(
+        said.starts_with("exit code: 0\n") && said.contains("0 during faults, so only recovery was tested"),
+        "{said}"
+    );
+    let said = search(CHECK);
+    assert!(said.starts_with("exit code: 1\n") && said.contains(NOT_READ) && !said.contains("only recovery"), "{said}");
 }
 
 #[test]
@@ -140,7 +164,9 @@ fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery(
         ("put c1 x 1\nnemesis for 3s", "all", Some("met no request")),
         ("workload lin-kv rate=20 time=1s\nwait 2s\nnemesis for 3s", "all", Some("met no request")),
         ("nemesis for 3s\nworkload lin-kv rate=20 time=1s", "all", Some("met no request")),
-        ("put c1 x 1\nnemesis for 3s", "power", None),
+        ("workload lin-kv rate=20 time=1s\nnemesis for 10s", "all", Some(IDLE)),
+        ("put c1 x 1\nnemesis for 3s", "power", Some(NOT_READ)),
+        ("put c1 x 1\nnemesis for 3s\nget c1 x", "power", None),
     ] {
         assert_warning(&format!("cluster servers=1 clients=1 protocol=raft\n{lines}\n{CHECK}"), faults, words);
     }
@@ -163,7 +189,7 @@ fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
     let script = format!("{HOSTS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
     let (code, report) = Project::new(&script).search("--seeds 1 --faults power");
     assert_eq!(report["tried"]["evidence"]["load"], json!({"operations": 3, "during_faults": 2, "failed": 2}));
-    assert!(code == 0 && report["gaps"][0]["kind"] == "no-evidence", "{report}");
+    assert!(code == 0 && report["gaps"][1]["kind"] == "no-evidence", "{report}");
 }
 
 #[test]

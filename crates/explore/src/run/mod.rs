@@ -233,8 +233,10 @@ impl RunConfig {
         }
         traffic.count_into(&mut outcome.tally);
         outcome.gaps.extend(load.warnings());
-        outcome.tally.evidence.get_or_insert_default().load = load.counts();
-        ScheduleOutcome { states: states.take(), load: load.gaps_without_faults(), ..outcome }
+        let evidence = outcome.tally.evidence.get_or_insert_default();
+        evidence.load = load.counts();
+        let load = load.gaps_without_faults(evidence.has_assertions);
+        ScheduleOutcome { states: states.take(), load, ..outcome }
     }
 }
 

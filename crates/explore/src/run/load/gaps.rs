@@ -2,7 +2,7 @@
 //!
 //! Most invariants hold if nothing happens. But a script may also rightly have no load during the faults: it tests
 //! recovery, or its servers are their own clients. So bad timing is a warning, and only if the script shows that it
-//! meant the load to meet the faults, or if the network was idle during network faults.
+//! meant the load to meet the faults, if the network was idle during network faults, or if nothing reads the data back.
 
 use splitbrain_core::base::Span;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
@@ -16,8 +16,11 @@ const MIN_BLOCKING_TIME: Span = Span::milliseconds(500);
 
 const ENDED_EARLY: &str =
     "this load was over before the first fault; make it last as long as the faults, for example with pauses in it";
-const TOO_SHORT: &str = "without faults, this load is over right after the faults would begin, so nearly all of them \
-                         hit an idle system; make it last as long as the faults, for example with pauses in it";
+const TOO_SHORT: &str = "without faults, no load works with a server during most of the fault period, so most faults hit \
+                         an idle system; keep sending requests as long as the faults last, for example with pauses \
+                         between them";
+const NOT_READ_BACK: &str = "this load was over before the faults, and nothing read its data back after them; keep it \
+                             running with `async` and `await` it after the faults, or read the data after them";
 const BEGAN_LATE: &str = "this load began only after the faults, and no other ran during them; start it before them";
 const ALL_FAILED: &str = "this load never succeeded, so later checks may have had nothing to examine; let it retry, or choose milder --faults";
 const NO_REQUESTS: &str = "no load ran during the faults, so network faults met no request; keep the load running with \
@@ -28,7 +31,8 @@ const NO_REQUESTS: &str = "no load ran during the faults, so network faults met 
 pub struct LoadGaps {
     /// All the load of the fault windows has failed, or all load if they have none.
     pub broken: Option<SearchGap>,
-    /// A warning for each fault window that blocking lines have mostly filled, or that a short command has left idle.
+    /// A warning for each fault window that blocking lines have mostly filled, or that its load has left idle,
+    /// and one if the load was over before the windows and nothing has examined its results.
     pub warnings: Vec<SearchGap>,
 }
 
@@ -58,17 +62,22 @@ impl LoadObserver {
         gaps
     }
 
-    pub(crate) fn gaps_without_faults(&self) -> LoadGaps {
+    /// `has_assertions` says whether the programs check themselves, so that the script need not.
+    pub(crate) fn gaps_without_faults(&self, has_assertions: bool) -> LoadGaps {
         let notes = self.0.borrow();
         if notes.has_network_faults.is_none() {
             return LoadGaps::default();
         }
         let periods = notes.lines.split_inclusive(|line| line.line.action == Action::EndPeriod);
         let mut warnings: Vec<_> = periods.filter_map(gap_of_blocking_lines).collect();
-        // A single request is short by design, but a program is meant to send many.
-        let programs = notes.load().filter(|line| line.kind == Some(LoadKind::Exec) && line.is_async());
-        for line in programs.filter(|line| line.has_left_window_idle) {
-            warnings.push(line.gap(Gap::warning(GapKind::NoEffect, TOO_SHORT)));
+        for line in notes.activity.lines_of_idle_windows() {
+            warnings.push(notes.lines[line].gap(Gap::warning(GapKind::NoEffect, TOO_SHORT)));
+        }
+        if !notes.has_examined_servers
+            && !has_assertions
+            && let Some(line) = notes.load_that_was_over()
+        {
+            warnings.push(line.gap(Gap::warning(GapKind::NoEvidence, NOT_READ_BACK)));
         }
         LoadGaps { broken: notes.gap_of_broken_load(), warnings }
     }
@@ -94,6 +103,14 @@ impl LoadNotes {
         let gap = Gap::new(GapKind::NoEvidence, Impact::Undecided, "this load never succeeded, even without faults");
         let first = load.first()?;
         load.iter().all(|line| line.has_only_failures()).then(|| first.gap(gap))
+    }
+
+    /// Returns the last load before the fault windows, if they have had none.
+    pub(super) fn load_that_was_over(&self) -> Option<&LineNotes> {
+        if self.has_network_faults.is_none() || self.load().any(|line| line.has_run_in_window) {
+            return None;
+        }
+        self.load().filter(|line| line.phase == RunPhase::BeforeWindows).last()
     }
 
     /// Returns the lines that have begun some load.

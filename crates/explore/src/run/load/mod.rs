@@ -6,6 +6,7 @@
 //! Deliberately missing: what happens inside a command. One that ignores its own errors has succeeded, and so has every
 //! typed line that was delivered.
 
+mod activity;
 mod gaps;
 
 use std::cell::RefCell;
@@ -21,18 +22,14 @@ use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, OperationEvent, ScriptEvent,
 };
 use splitbrain_core::wire::{Completion, ErrorCode};
-use splitbrain_script::Nested;
+use splitbrain_script::{Claim, Nested};
 use splitbrain_sim::experiment::Statement;
 
 use crate::action::Action;
 use crate::plan::{Origin, PlanLine, is_exec};
+use crate::run::load::activity::{LoadActivity, WorkSign};
 
 pub use gaps::LoadGaps;
-
-/// A window is nearly idle if it continues after its load for at least this time, and this many times as long as the
-/// load took.
-const MIN_IDLE_TIME: Span = Span::seconds(2);
-const MAX_IDLE_PER_BUSY: u64 = 20;
 
 /// How much load has run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +40,9 @@ pub struct LoadCounts {
     pub during_faults: u64,
     /// Those that have failed. If the run has not failed, they were excused.
     pub failed: u64,
+    /// Whether a run has had load before its fault windows and none in them, and has then examined the servers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tests_recovery: bool,
 }
 
 impl LoadCounts {
@@ -50,6 +50,7 @@ impl LoadCounts {
         self.operations += other.operations;
         self.during_faults += other.during_faults;
         self.failed += other.failed;
+        self.tests_recovery |= other.tests_recovery;
     }
 }
 
@@ -62,6 +63,9 @@ impl Display for LoadCounts {
         write!(f, "load: {}, {} during faults", counted(self.operations, "operation"), self.during_faults)?;
         if self.failed > 0 {
             write!(f, ", {} excused", counted(self.failed, "failure"))?;
+        }
+        if self.tests_recovery && self.during_faults == 0 {
+            f.write_str(", so only recovery was tested")?;
         }
         Ok(())
     }
@@ -83,9 +87,11 @@ struct LoadNotes {
     /// The time of the last event.
     now: Time,
     phase: RunPhase,
-    window_begun: Time,
-    /// The line of the last operation that has ended in the open window, and when it did.
-    last_ended: Option<(usize, Time)>,
+    activity: LoadActivity,
+    /// The node of each running command, by its number, whether it is load or a check.
+    command_nodes: BTreeMap<u64, NodeName>,
+    /// Whether the script has reached a server, or checked its state, since the first window began.
+    has_examined_servers: bool,
     /// Whether the open window has had a fault.
     is_faulty: bool,
     has_had_fault: bool,
@@ -115,8 +121,6 @@ struct LineNotes {
     /// Whether it had begun with `async`, and was not awaited, when the first window began.
     is_awaited_late: bool,
     has_run_in_window: bool,
-    /// Whether it was the last load of a window, and has left nearly all of that window idle.
-    has_left_window_idle: bool,
     has_sent_message: bool,
 }
 
@@ -161,6 +165,9 @@ impl LoadObserver {
             _ => {}
         }
         let new = LineNotes::new(line, notes.phase);
+        if new.checks_state() {
+            notes.note_examination();
+        }
         // A search takes back the checks that have passed.
         notes.lines.truncate(index);
         // The waits of a search run without a line.
@@ -180,8 +187,10 @@ impl LoadObserver {
 
     /// Returns the counts of the whole run.
     pub(super) fn counts(&self) -> LoadCounts {
-        let mut sum = LoadCounts::default();
-        for line in &self.0.borrow().lines {
+        let notes = self.0.borrow();
+        let tests_recovery = notes.load_that_was_over().is_some() && notes.has_examined_servers;
+        let mut sum = LoadCounts { tests_recovery, ..LoadCounts::default() };
+        for line in &notes.lines {
             sum.add(line.counts);
         }
         sum
@@ -205,7 +214,6 @@ impl LineNotes {
             counts: LoadCounts::default(),
             is_awaited_late: false,
             has_run_in_window: false,
-            has_left_window_idle: false,
             has_sent_message: false,
         }
     }
@@ -214,8 +222,25 @@ impl LineNotes {
         self.line.action.is_verify() || self.line.statement().is_some_and(|it| it.command.is_check)
     }
 
+    /// Returns whether the line checks more of the servers than that they run. Commands and requests count only when
+    /// they reach a server.
+    fn checks_state(&self) -> bool {
+        let Some(check) = self.line.statement().and_then(|it| it.and_nested().last()) else {
+            return self.line.action.is_verify();
+        };
+        match check.action.facts().claim {
+            Some(claim) => !matches!(claim, Claim::Alive(_) | Claim::Exit(_) | Claim::Exec { .. }),
+            None => ["verify", "stabilize"].contains(&check.command.name),
+        }
+    }
+
     fn is_async(&self) -> bool {
         self.line.statement().is_some_and(is_async)
+    }
+
+    /// Returns whether the line is meant to send many requests.
+    fn is_program(&self) -> bool {
+        matches!(self.kind, Some(LoadKind::Exec | LoadKind::Workload))
     }
 }
 
@@ -244,9 +269,14 @@ impl Observer for LoadObserver {
         notes.now = header.at;
         match *event {
             Event::Script(event) => notes.note_script_event(header.at, &event),
-            Event::Node(_, NodeEvent::CommandStarted { number, .. }) => notes.note_command(number),
+            Event::Node(node, NodeEvent::CommandStarted { number, .. }) => notes.note_command(node, number),
             Event::Node(_, NodeEvent::CommandEnded { number, code, .. }) => {
+                notes.command_nodes.remove(&number);
                 notes.end(OperationKey::Command(number), code == Some(0));
+            }
+            Event::Node(node, NodeEvent::DiskCall(_)) => notes.note_work_at(node, WorkSign::DiskCall, header.at),
+            Event::Node(node, NodeEvent::Step { .. }) if node.is_server() => {
+                notes.note_work_at(node, WorkSign::ServerStep, header.at);
             }
             Event::Operation(client, OperationEvent::Invoked(_)) => notes.note_operation(client),
             Event::Operation(client, OperationEvent::Completed { completion, .. }) => {
@@ -270,10 +300,12 @@ impl Observer for LoadObserver {
         Ok(())
     }
 
-    fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
+    fn measure(&mut self, at: Time, measure: &Measure<'_>) {
         // A restarted server may repeat old responses, which are no load.
-        if matches!(measure, Measure::Sent { message, .. } if message.to.is_server()) {
-            self.0.borrow_mut().note_message();
+        if let Measure::Sent { message, .. } = measure
+            && message.to.is_server()
+        {
+            self.0.borrow_mut().note_message(message.from, at);
         }
     }
 
@@ -292,10 +324,16 @@ impl LoadNotes {
     fn begin_window(&mut self) {
         self.end(OperationKey::TypedLine, true);
         self.phase = RunPhase::InWindow;
-        self.window_begun = self.now;
-        self.last_ended = None;
-        for operation in self.pending.values() {
-            self.lines[operation.line].has_run_in_window = true;
+        self.activity.begin_window(self.now);
+        for line in Vec::from_iter(self.pending.values().map(|operation| operation.line)) {
+            self.note_run_in_window(line);
+        }
+    }
+
+    fn note_run_in_window(&mut self, line: usize) {
+        self.lines[line].has_run_in_window = true;
+        if self.lines[line].is_program() {
+            self.activity.note_program(line);
         }
     }
 
@@ -309,13 +347,8 @@ impl LoadNotes {
     }
 
     fn end_window(&mut self) {
-        if self.phase == RunPhase::InWindow
-            && self.pending.is_empty()
-            && let Some((line, at)) = self.last_ended
-        {
-            let busy = at - self.window_begun;
-            let idle = self.now - at;
-            self.lines[line].has_left_window_idle = idle >= MIN_IDLE_TIME && idle > busy.times(MAX_IDLE_PER_BUSY);
+        if self.phase == RunPhase::InWindow {
+            self.activity.end_window(self.now);
         }
         self.phase = RunPhase::AfterWindow;
         self.is_faulty = false;
@@ -325,16 +358,37 @@ impl LoadNotes {
         // A client sends its next request when it has given up the last one.
         self.end(key, false);
         self.pending.insert(key, PendingOperation { line, id, has_met_fault: self.is_faulty });
-        let line = &mut self.lines[line];
-        line.counts.operations += 1;
-        line.counts.during_faults += u64::from(self.is_faulty);
-        line.has_run_in_window |= self.phase == RunPhase::InWindow;
+        let counts = &mut self.lines[line].counts;
+        counts.operations += 1;
+        counts.during_faults += u64::from(self.is_faulty);
+        if self.phase == RunPhase::InWindow {
+            self.note_run_in_window(line);
+        }
+        let sign = match self.lines[line].kind {
+            Some(LoadKind::Exec) | None => return,
+            Some(LoadKind::Workload) => WorkSign::WorkloadRequest,
+            Some(LoadKind::ClientOperation | LoadKind::Call | LoadKind::TypedLine) => WorkSign::Traffic,
+        };
+        self.activity.note_work(line, sign, self.now);
+        self.note_examination();
     }
 
     fn end(&mut self, key: OperationKey, has_succeeded: bool) {
         if let Some(operation) = self.pending.remove(&key) {
             self.lines[operation.line].counts.failed += u64::from(!has_succeeded);
-            self.last_ended = Some((operation.line, self.now));
+        }
+    }
+
+    fn note_examination(&mut self) {
+        self.has_examined_servers |= self.phase != RunPhase::BeforeWindows;
+    }
+
+    /// Notes a sign of work for the commands of the load that run at a node.
+    fn note_work_at(&mut self, node: NodeName, sign: WorkSign, at: Time) {
+        for (number, _) in self.command_nodes.iter().filter(|(_, own)| **own == node) {
+            if let Some(operation) = self.pending.get(&OperationKey::Command(*number)) {
+                self.activity.note_work(operation.line, sign, at);
+            }
         }
     }
 
@@ -395,7 +449,11 @@ impl LoadNotes {
         }
     }
 
-    fn note_command(&mut self, number: u64) {
+    fn note_command(&mut self, node: NodeName, number: u64) {
+        self.command_nodes.insert(number, node);
+        if node.is_server() {
+            self.note_examination();
+        }
         let is_load = std::mem::take(&mut self.is_triggered) || self.is_running(LoadKind::Exec);
         if is_load && let Some(line) = self.line_of(LoadKind::Exec) {
             self.begin(OperationKey::Command(number), line, None);
@@ -403,6 +461,7 @@ impl LoadNotes {
     }
 
     fn note_operation(&mut self, client: NodeName) {
+        self.note_examination();
         let is_load = self.current_line().is_none_or(|line| line.kind.is_some() || !line.is_check());
         if is_load && let Some(line) = self.line_of(LoadKind::ClientOperation) {
             self.begin(OperationKey::Client(client), line, None);
@@ -424,7 +483,13 @@ impl LoadNotes {
         }
     }
 
-    fn note_message(&mut self) {
+    /// Notes a message to a server.
+    fn note_message(&mut self, from: NodeName, at: Time) {
+        // The messages of a server may be its heartbeats.
+        if !from.is_server() && self.command_nodes.values().any(|node| *node == from) {
+            self.note_examination();
+            self.note_work_at(from, WorkSign::Traffic, at);
+        }
         if self.phase == RunPhase::InWindow {
             self.has_message_in_window = true;
             return;
