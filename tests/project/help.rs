@@ -11,6 +11,7 @@ use splitbrain_script::Topic;
 use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
+use crate::support::binary::Run;
 use crate::support::manual::manual_pages;
 
 const PROGRAMS: [(&str, &str); 3] = [
@@ -58,14 +59,25 @@ fn all_help_fits_80_columns() {
 }
 
 #[test]
-fn short_help_fits_a_screen_and_names_every_option() {
+fn short_help_fits_a_screen_and_says_where_the_other_options_are() {
     for pair in help_with_subcommands(env!("CARGO_BIN_EXE_master"), &[]).chunks(2) {
         let (short, long) = (&pair[0], &pair[1]);
         assert!(short.lines().count() < 24 && !short.contains("\n\n\n"), "{short}");
-        for option in long.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next()) {
-            assert!(short.contains(&format!("--{option}")), "--{option} is missing in {short}");
-        }
+        let mut options = long.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next());
+        let is_complete = options.all(|option| short.contains(&format!("--{option}")));
+        assert!(is_complete || short.contains(" --help` "), "{short}");
     }
+}
+
+#[test]
+fn short_help_gives_each_subcommand_a_line() {
+    let (short, long) = (help(&["-h"]), help(&["--help"]));
+    let listed = long.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !name.is_empty());
+    for name in names {
+        assert!(short.contains(&format!("\n  {name}  ")), "{name} is missing in {short}");
+    }
+    insta::assert_snapshot!(short + &help(&["explore", "-h"]));
 }
 
 /// Returns the paths in a text that lead into the repository, which `cargo install` does not install.
@@ -222,6 +234,15 @@ fn completions_know_subcommands_options_and_the_commands_of_scripts() {
 #[test]
 fn the_commands_of_scripts() {
     insta::assert_snapshot!(help(&["help", "commands"]));
+}
+
+#[test]
+fn the_list_of_commands_opens_with_a_script_that_passes() {
+    let list = help(&["help", "commands"]);
+    let script = list.split("\n\n").nth(1).unwrap();
+    assert_eq!(script.lines().count(), 12, "{script}");
+    let output = Run::start(&["--in-process", "--deny-warnings"], script).end();
+    assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr)), (Some(0), "".into()));
 }
 
 #[test]

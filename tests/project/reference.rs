@@ -119,11 +119,11 @@ fn both_examples_of_each_command_parse_and_mean_the_same() {
     for command in TABLE.commands() {
         let section = command_section(command);
         let row = |label| section.lines().find_map(|line| line.strip_prefix(label)).unwrap().trim();
-        let mut before = vec!["joinServer: 0", "joinServer: 1", "joinClient: 2 0"];
+        let mut before = vec!["cluster: servers=3 clients=1"];
         match command.phase {
             Phase::Setting | Phase::ClusterSetup => before.clear(),
             Phase::Block | Phase::BlockEnd => before = vec!["cluster: servers=2 clients=2"],
-            _ if command.name == "await" => before.push("async: a = get 2 x"),
+            _ if command.name == "await" => before.push("async: a = get c1 x"),
             _ => {}
         }
         let steps: String = before.iter().map(|step| format!("- {step}\n")).collect();

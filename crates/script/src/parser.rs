@@ -542,7 +542,7 @@ impl<A> LineParser<A> {
                 .to_owned();
         }
         if name == "fails" {
-            return "in the line format, write `!` instead of `fails`\nexample: ! put 2 x 1".to_owned();
+            return "in the line format, write `!` instead of `fails`\nexample: ! put c1 x 1".to_owned();
         }
         match console::named(&self.table.console_names, name) {
             Some(known) => {

@@ -1,4 +1,4 @@
-//! `-h`: help that fits on a small terminal. It explains the common options and subcommands, and names all others.
+//! `-h`: help that fits on a small terminal. It explains every subcommand, and the common options.
 
 use clap::{Arg, Command, CommandFactory as _};
 use splitbrain_sim::experiment::in_columns;
@@ -7,6 +7,8 @@ use crate::arguments::MasterArguments;
 
 /// A small terminal has 24 lines, and the next prompt takes one.
 const SCREEN_LINES: usize = 23;
+
+const MASTER: &str = "master";
 
 /// The name of a subcommand or of a long option, and what it does.
 type Row = (&'static str, &'static str);
@@ -32,28 +34,30 @@ pub fn short_help() -> Option<String> {
 }
 
 fn summary(command: &Command) -> String {
-    let head = command.clone().help_template("{about}\n\n{usage-heading} {usage}").render_help().to_string();
-    let name = command.get_bin_name().unwrap_or("master");
-    let common = common_rows(name);
-    let (mut rows, mut others) = (Vec::new(), Vec::new());
-    let explanation = |name: &str| common.iter().find(|(known, _)| *known == name).map(|(_, text)| *text);
-    for inner in command.get_subcommands().filter(|inner| !inner.is_hide_set()).map(Command::get_name) {
-        match explanation(inner) {
-            Some(text) => rows.push((format!("  {inner}"), text)),
-            None => others.push(inner.to_owned()),
-        }
-    }
-    for option in command.get_arguments().filter(|option| !option.is_hide_set()) {
-        let Some(long) = option.get_long().filter(|long| *long != "help") else { continue };
-        match explanation(long) {
-            Some(text) => rows.push((label(option), text)),
-            None => others.push(format!("--{long}")),
-        }
-    }
+    let name = command.get_bin_name().unwrap_or(MASTER);
+    let rows = rows_of(command, common_rows(name));
     let rows: Vec<_> = rows.iter().map(|(label, text)| (label.as_str(), *text)).collect();
-    // A line must not be broken at a hyphen within the name of an option.
-    let others = in_columns(&[("Also:", &others.join(" ").replace('-', "_"))]).replace('_', "-");
-    format!("{}\n\n{}\n\n{others}\n`{name} --help` explains them all.\n", head.trim_end(), in_columns(&rows))
+    let rows = in_columns(&rows);
+    // The subcommands of `master` leave no room for more.
+    if name == MASTER {
+        return format!(
+            "Test a distributed system with a script that controls network, clocks and disks.\n\
+             Usage: master [OPTIONS] [SCRIPT], or master COMMAND, where COMMAND is one of:\n\
+             {rows}\n\
+             `master COMMAND -h` shows the main options, and `master --help` all for SCRIPT.\n"
+        );
+    }
+    let head = command.clone().help_template("{about}\n\n{usage-heading} {usage}").render_help().to_string();
+    format!("{}\n\n{rows}\n\n`{name} --help` explains all options.\n", head.trim_end())
+}
+
+/// Returns the subcommands and options that `common` explains, in its order, each with its label.
+fn rows_of(command: &Command, common: &[Row]) -> Vec<(String, &'static str)> {
+    let row = |(name, text): &Row| match command.get_arguments().find(|option| option.get_long() == Some(name)) {
+        Some(option) if command.find_subcommand(name).is_none() => (label(option), *text),
+        Some(_) | None => (format!("  {name}"), *text),
+    };
+    common.iter().map(row).collect()
 }
 
 fn label(option: &Arg) -> String {
@@ -67,15 +71,27 @@ fn common_rows(command: &str) -> &'static [Row] {
 
 const COMMON: &[(&str, &[Row])] = &[
     (
-        "master",
+        MASTER,
         &[
-            ("run", "Run SCRIPT or standard input (the default)"),
+            ("run", "Run SCRIPT or standard input (the default); -v prints every step"),
             ("init", "Write a first test and a CI workflow"),
             ("test", "Compare scripts with their golden files"),
             ("show", "Show a run as a diagram"),
-            ("explore", "Search for faults that make a check fail"),
             ("help", "`master help commands` lists the script commands"),
-            TRANSCRIPT,
+            ("explore", "Search for faults that make a check fail"),
+            ("crashes", "Crash a server before each of its disk calls in turn"),
+            ("debug", "Open gdb on a node at a failure"),
+            ("compare", "Compare the performance of protocols on one script"),
+            ("replay", "Check that the nodes of a recorded run repeat their output"),
+            ("check", "Check a recorded history for consistency violations"),
+            ("history", "Export the operations of a run for Knossos or Elle"),
+            ("maelstrom", "Run Maelstrom workloads against a program"),
+            ("grade", "Run test scripts against student submissions"),
+            ("fmt", "Format scripts, or convert them to or from YAML"),
+            ("schema", "Print a JSON Schema of YAML scripts, for editors"),
+            ("doctor", "Show what works on this host"),
+            ("completions", "Print a shell completion script"),
+            ("man", "Write man pages"),
         ],
     ),
     (
@@ -95,13 +111,22 @@ const COMMON: &[(&str, &[Row])] = &[
             SEED,
             TRANSCRIPT,
             ("protocol", "Run the built-in servers with this protocol"),
+            ("set", "Override a `param` of the script"),
+            ("deny-warnings", "Fail if there is a warning"),
             ("out", "Save the output, trace, history and logs"),
             ("fail-fast", "Stop at the first failure"),
             ("snapshots", "Compare each `snapshot NAME` with DIR/NAME.txt"),
             ("accept", "Write those files instead"),
         ],
     ),
-    ("master fmt", &[("write", "Rewrite the file in place"), ("to", "Convert to `lines` or `yaml`")]),
+    (
+        "master fmt",
+        &[
+            ("write", "Rewrite the file in place"),
+            ("check", "Only report what is not formatted"),
+            ("to", "Convert to `lines` or `yaml`"),
+        ],
+    ),
     (
         "master test",
         &[
@@ -143,6 +168,7 @@ const COMMON: &[(&str, &[Row])] = &[
     (
         "master explore",
         &[
+            ("merge", "Merge the results of a search on several machines"),
             ("protocol", "Built-in protocol to test"),
             ("run", "Command that starts one of your own servers"),
             ("script", "Your own script, into which faults are inserted"),

@@ -31,7 +31,9 @@ pub fn reference_at_prompt() -> String {
 /// Returns the list of all commands, with notes on the syntax that they share. `explains` names the command that
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
-    let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "", HELP_WIDTH);
+    let mut text =
+        format!("A script has one command per line. These are enough for a first test:\n\n{}\n\n", first_test());
+    text.push_str(&paragraph(&format!("All commands follow, by topic. Use {explains} for details."), "", HELP_WIDTH));
     for topic in Topic::ALL {
         text.push_str(&format!("\nTopic: {}\n", topic.name()));
         for command in commands_of(topic) {
@@ -47,6 +49,28 @@ fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
         text.push_str(&format!("  {condition}\n"));
     }
     format!("{text}\n{}", syntax_notes(in_yaml, HELP_WIDTH))
+}
+
+/// The commands that most tests need, each with what it does. In this order they are a script that passes.
+const FIRST_TEST: [(&str, &str); 12] = [
+    ("cluster servers=3 clients=1 protocol=raft", "start s1, s2, s3 and the client c1"),
+    ("put c1 color blue", "write through a client"),
+    ("crash s1", "cut a server's power"),
+    ("get c1 color", "read, and print the result"),
+    ("restart s1", "start it again from its disk"),
+    ("partition s1 | s2 s3", "split the network"),
+    ("wait 2s", "let virtual time pass"),
+    ("heal", "restore the network"),
+    ("stabilize", "wait until the servers agree"),
+    ("expect get c1 color == blue", "fail unless a condition holds"),
+    ("verify linearizable", "check all operations so far"),
+    ("snapshot healed", "capture state for a golden file"),
+];
+
+/// Returns [`FIRST_TEST`] as a script with comments.
+fn first_test() -> String {
+    let width = FIRST_TEST.iter().map(|(line, _)| line.len()).max().unwrap_or(0);
+    FIRST_TEST.map(|(line, comment)| format!("  {line:width$} # {comment}")).join("\n")
 }
 
 /// Returns the notes on the syntax and the full help of each command, with their titles, in lines of this width.
@@ -69,7 +93,7 @@ fn syntax_notes(in_yaml: &str, width: usize) -> String {
 }
 
 const SYNTAX: &str = "\
-    A number refers to the node that joined with that id; s1 is server 1 and c1 is client 1. After `cluster`, a \
+    s1 is server 1 and c1 is client 1. A bare number refers to the node that joined with that id. After `cluster`, a \
     number means a server or a client, whichever the command expects, and a server if it accepts both. SERVERS, NODES \
     and the ends of a link may be a list (s1,s3) or a selector that is resolved when the command runs: all, majority, \
     minority, random and, if the protocol has a leader, leader, follower (one) or followers. A name from `let` \

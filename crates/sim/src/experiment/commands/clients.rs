@@ -32,7 +32,7 @@ impl Command for JoinClient {
                       gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command prints \
                       a warning but still restores the network link to SERVER. A gossip client does not switch to the \
                       dead server. Under a consensus protocol, the client tries SERVER first, but can use any server.",
-            example: "joinClient 3 0",
+            example: "joinClient c2 s1",
             scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
             ..CommandInfo::default()
         }
@@ -106,7 +106,7 @@ impl Command for Leave {
             summary: "Disconnect a client from all servers.",
             details: "The client keeps its session, which tracks its earlier reads and writes. The session continues \
                       when the client joins a server again.",
-            example: "leave 2",
+            example: "leave c1",
             ..CommandInfo::default()
         }
     }

@@ -30,7 +30,7 @@ impl Command for Async {
                       time, in order. Background `exec` commands, by contrast, run concurrently. At the end of the \
                       script, the run waits for all pending operations. The result of a background `get` is printed \
                       only by `await`. If the script never awaits the `get`, a warning is printed.",
-            example: "async a = put 2 x 1",
+            example: "async a = put c1 x 1",
             scripts: &["concurrency/operations-of-several-clients-overlap"],
             nested: Some(Nested::Operation),
             ..CommandInfo::default()
@@ -188,7 +188,7 @@ impl Command for When {
                       with `async`. To wait for one message and then for another, use a second `when` as COMMAND. To \
                       crash a server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed \
                       if the awaited message or death never occurs.",
-            example: "when 0 sends write to 1: cut 0 1",
+            example: "when s1 sends write to s2: cut s1 s2",
             scripts: &[
                 "process/a-command-comes-at-a-message-that-is-under-way",
                 "process/a-command-comes-when-a-server-dies",

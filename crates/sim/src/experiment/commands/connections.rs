@@ -23,7 +23,7 @@ impl Command for BreakConnection {
             details: "Messages on the link are lost. If one end is a client, that client is notified and stops using \
                       the server. Servers are never notified. Under a consensus protocol, the client keeps using any \
                       other server to which it is still connected.",
-            example: "breakConnection 0 1",
+            example: "breakConnection s1 s2",
             scripts: &["cs380d/partition", "consensus/a-client-has-all-servers-but-those-it-is-broken-off-from"],
             ..CommandInfo::default()
         }
@@ -67,7 +67,7 @@ impl Command for CreateConnection {
                       operation. Under a consensus protocol, a client may use any server unless its connection to that \
                       server is broken. If A or B is a dead server, the command restores the link and prints a \
                       warning, and the server stays dead.",
-            example: "createConnection 0 1",
+            example: "createConnection s1 s2",
             scripts: &["cs380d/partition"],
             ..CommandInfo::default()
         }

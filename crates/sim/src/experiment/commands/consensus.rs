@@ -35,7 +35,7 @@ impl Command for Nominate {
                     of: NodeKind::Client,
                     names: &["nominate"],
                     shape: ConsoleShape::Whole,
-                    example: "c1: nominate 2",
+                    example: "c1: nominate s2",
                     summary: "Ask a server to become leader.",
                 },
             ],
@@ -46,7 +46,7 @@ impl Command for Nominate {
                       leader does not change. If the leader is dead or unreachable, the nominated server starts the \
                       election itself after one or two election timeouts. Servers also elect a leader without this \
                       command. The gossip protocol has no leader.",
-            example: "nominate 1",
+            example: "nominate s1",
             ..CommandInfo::default()
         }
     }
@@ -123,7 +123,7 @@ impl Command for PrintRole {
                       learner is a server that restarted after losing its disk; it copies committed blocks (log \
                       entries), but never votes or leads. The queue length is the number of the server's pending \
                       requests plus the number of its uncommitted blocks.",
-            example: "printRole 1",
+            example: "printRole s1",
             scripts: &[
                 "consensus/a-leader-that-crashes-is-replaced",
                 "consensus/a-server-that-lost-its-disk-only-learns",
@@ -179,7 +179,7 @@ impl Command for PrintLog {
                       blockchain, C is the client, and N is that client's request number. An uncommitted block shows \
                       `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`. A leader may still \
                       replace an uncommitted block. No-op log entries create no block and are not shown.",
-            example: "printLog 1",
+            example: "printLog s1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
         }
@@ -219,7 +219,7 @@ impl Command for PrintQueue {
                       Buffered requests follow. (A server buffers requests until it becomes leader or learns who the \
                       leader is.) An operation that the client has not yet sent is not shown. Under the gossip \
                       protocol, servers have no queue.",
-            example: "printQueue 1",
+            example: "printQueue s1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
         }

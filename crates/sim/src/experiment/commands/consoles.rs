@@ -34,7 +34,7 @@ impl Command for TypeLine {
                       takes several nodes, as in `s1,s2: TEXT` and `all: TEXT`. Without `console=terminal`, the short \
                       form of a built-in console command, such as `s1: failProcess`, runs that command instead. See \
                       `master help manual consoles`.",
-            example: "type 0,1 \"printBlockchain\"",
+            example: "type s1,s2 \"printBlockchain\"",
             ..CommandInfo::default()
         }
     }

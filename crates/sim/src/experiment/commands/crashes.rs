@@ -76,7 +76,7 @@ impl Command for Crash {
                       `at call N torn`, the seed chooses which unsynced changes survive. In place of `torn`, `keep-none` \
                       loses all of them, `keep-all` keeps all of them, and `keep-names` keeps new names, renames, \
                       removals and truncations without the written data. See `master help manual disks`.",
-            example: "crash 1 after 3 outputs",
+            example: "crash s1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
                 "process/a-crash-between-append-and-sync",

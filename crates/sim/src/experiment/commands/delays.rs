@@ -92,7 +92,7 @@ impl Command for SetDelay {
                       Timeouts allow for the delay from the start of the script, unless `cluster` has a `timeout`. The \
                       prompt cannot look ahead, so it saves the line with `lookahead=off`: then only later commands, and \
                       nodes that start later, allow for it.",
-            example: "delay 0 1 50ms jitter 10ms dist normal",
+            example: "delay s1 s2 50ms jitter 10ms dist normal",
             scripts: &[
                 "network/delay-slows-every-message-of-a-link",
                 "network/jitter-is-drawn-and-keeps-the-order",
@@ -129,7 +129,7 @@ impl Command for SetRate {
                       time. The transmission time depends on the size of the message's JSON body. A message arrives \
                       after its transmission time plus the link's delay. With `network=ip`, the size is that of the \
                       IP packet, and TCP data arrives in segments of at most 1,500 bytes with their headers.",
-            example: "rate 0 -> 1 64kbit",
+            example: "rate s1 -> s2 64kbit",
             scripts: &["network/a-rate-lets-messages-leave-one-after-the-other"],
             ..CommandInfo::default()
         }

@@ -78,7 +78,7 @@ impl Command for Disk {
                       for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
                       files for `fail`, by a path in the data directory that may contain `*`. See \
                       `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
-            example: "disk 1 slow 50ms",
+            example: "disk s1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",
                 "disk/a-torn-append-is-cut-off",

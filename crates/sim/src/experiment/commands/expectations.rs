@@ -169,7 +169,7 @@ impl Command for MustFail {
                       several servers fails unless it can be applied to all of them. `stabilize` fails if the servers \
                       do not converge. When the command fails as expected, its output and its warning are suppressed. \
                       The result appears only in the transcript (the run's event log).",
-            example: "! put 2 x 1",
+            example: "! put c1 x 1",
             scripts: &["expectations/a-command-must-fail-each-in-its-way"],
             nested: Some(Nested::Fallible),
             is_check: true,
@@ -209,7 +209,7 @@ impl Command for MustSucceed {
             summary: "Run a command that is expected to succeed; fail the run (exit code 1) if it fails.",
             details: "As with `!`, a command fails if it returns an error such as ERR_KEY, times out, or cannot be \
                       applied. The command's output is printed as usual.",
-            example: "must put 2 x 1",
+            example: "must put c1 x 1",
             scripts: &["expectations/a-command-must-succeed"],
             nested: Some(Nested::Fallible),
             is_check: true,

@@ -66,14 +66,14 @@ impl Command for Cut {
                 of: NodeKind::Server,
                 names: &["failLink", "cut"],
                 shape: ConsoleShape::Link,
-                example: "s1: failLink(1, 3)",
+                example: "s1: failLink(s1, s3)",
                 summary: "Cut the link to DEST in both directions. DEST is a server id, a port, or a client like `c1`.",
             }],
             summary: "Cut links and drop all their messages, including messages in flight or held by `hold`.",
             details: "`cut A B` cuts both directions; `cut A -> B` cuts only the direction from A to B. A and B may \
                       each be a comma-separated list of nodes, or `*` for all nodes that have joined. Nodes are not \
                       notified: a client keeps trying an unreachable server until its operation times out.",
-            example: "cut 0 -> 1",
+            example: "cut s1 -> s2",
             scripts: &["network/a-one-way-cut-lets-the-other-way-pass"],
             ..CommandInfo::default()
         }
@@ -105,13 +105,13 @@ impl Command for Mend {
                 of: NodeKind::Server,
                 names: &["fixLink", "mend"],
                 shape: ConsoleShape::Link,
-                example: "s1: fixLink(1, 3)",
+                example: "s1: fixLink(s1, s3)",
                 summary: "Restore the link to a server or client, in both directions.",
             }],
             summary: "Restore cut links, including links cut by a partition.",
             details: "Specify the links as in the `cut` command. Messages that were dropped while a link was cut stay \
                       lost.",
-            example: "mend 0 1",
+            example: "mend s1 s2",
             scripts: &["network/a-one-way-cut-lets-the-other-way-pass"],
             ..CommandInfo::default()
         }
@@ -141,13 +141,13 @@ impl Command for Connect {
                 of: NodeKind::Server,
                 names: &["reconnect", "c", "connect"],
                 shape: ConsoleShape::Own,
-                example: "s1: reconnect 3",
+                example: "s1: reconnect s3",
                 summary: "Restore all links, except to the listed servers, and report which nodes are connected.",
             }],
             summary: "Restore a server's links to all other servers.",
             details: "To leave the links to some servers unchanged, list those servers after SERVER. The command \
                       affects only links that are currently cut.",
-            example: "connect 0",
+            example: "connect s1",
             ..CommandInfo::default()
         }
     }
@@ -179,7 +179,7 @@ impl Command for Isolate {
             name: "isolate",
             summary: "Cut all links of a node, in both directions.",
             details: "Only links to nodes that have already joined are cut. `heal` restores the cut links.",
-            example: "isolate 1",
+            example: "isolate s1",
             scripts: &["network/network-reset-lifts-delays-too"],
             ..CommandInfo::default()
         }
@@ -222,7 +222,7 @@ impl Command for PrintBrokenLinks {
             summary: "Print a node's links that are cut or partitioned, one per line.",
             details: "`s1 s2` means that both directions are cut; `s1 -> s2` means that only the direction from s1 to \
                       s2 is cut.",
-            example: "printBrokenLinks 1",
+            example: "printBrokenLinks s1",
             scripts: &["network/printBrokenLinks-shows-what-is-cut-at-a-node"],
             ..CommandInfo::default()
         }

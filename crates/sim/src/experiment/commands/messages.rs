@@ -55,7 +55,7 @@ impl Command for Drop {
                       only the newest one applies. A `loss` without TYPE or `next` applies only to messages that match \
                       no `loss` filter. `duplicate`, `reorder` and `delay` each follow the same rules as `loss`. \
                       `heal` cancels a `drop`, even if fewer than N messages have been dropped.",
-            example: "drop next 2 write 0 -> 1",
+            example: "drop next 2 write s1 -> s2",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
         }
@@ -79,7 +79,7 @@ impl Command for Hold {
             details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
                       `next N`, as in the `drop` command. With `next N`, only the next N messages to be sent are held; \
                       messages already in flight are not held. Cutting a link drops its held messages.",
-            example: "hold 0 -> 1",
+            example: "hold s1 -> s2",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
         }
@@ -105,7 +105,7 @@ impl Command for Release {
                       and arrive after the link's delay. With TYPE, only messages of that type are released. If the \
                       `hold` command named no TYPE, you cannot release a single type: such a `release` only prints a \
                       warning.",
-            example: "release 0 1",
+            example: "release s1 s2",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
         }
@@ -140,7 +140,7 @@ impl Command for Deliver {
                       `next N`, as in the `drop` command. With `next N`, only N messages pass: first the messages that \
                       are already held, in order, and then newly sent messages. `deliver` does not let messages cross \
                       a cut link. Without `next`, the effect lasts until `heal`.",
-            example: "deliver next 1 write 0 -> 1",
+            example: "deliver next 1 write s1 -> s2",
             scripts: &["network/deliver-lets-messages-pass-a-hold"],
             ..CommandInfo::default()
         }
@@ -166,7 +166,7 @@ impl Command for SetLoss {
                       one link does not change which messages another link loses. If you combine 0% with TYPE, the \
                       command clears the loss rate that was set for that message type. If you combine 0% with `next \
                       N`, the next N messages are exempt from loss.",
-            example: "loss 0 1 5%",
+            example: "loss s1 s2 5%",
             scripts: &["network/a-link-loses-all-or-nothing-or-a-part"],
             ..CommandInfo::default()
         }
@@ -192,7 +192,7 @@ impl Command for Duplicate {
                       `next N`, as in the `drop` command. The copy is sent right after the original and gets its own \
                       delay. With `after`, the copy arrives TIME later than the original, so messages that were sent \
                       in the meantime can arrive before the copy.",
-            example: "duplicate 0 -> 1 10%",
+            example: "duplicate s1 -> s2 10%",
             scripts: &["network/duplicates-arrive-twice", "network/a-late-duplicate-arrives-behind-later-messages"],
             ..CommandInfo::default()
         }
@@ -224,7 +224,7 @@ impl Command for Reorder {
             details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
                       `next N`, as in the `drop` command. A reordered message skips the link's delay and overtakes the \
                       messages in flight. All other messages keep their order.",
-            example: "reorder 0 1 25%",
+            example: "reorder s1 s2 25%",
             scripts: &["network/reorder-lets-messages-overtake"],
             ..CommandInfo::default()
         }

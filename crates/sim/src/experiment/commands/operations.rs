@@ -36,7 +36,7 @@ impl Command for Put {
                       protocol, a put completes when a majority has committed it. A successful put prints nothing in a \
                       script, and prints `success` at the interactive prompt of a standalone `client`. If the client \
                       is not connected to any server, or if the put times out, a warning is printed.",
-            example: "put 2 color blue",
+            example: "put c1 color blue",
             scripts: &[
                 "gossip/put-goes-to-the-neighbours-at-once",
                 "consensus/every-operation-is-a-block-of-one-chain",
@@ -82,7 +82,7 @@ impl Command for Get {
                       `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server is missing a write that this \
                       client has already made or observed. `key:ERR_NO_SERVER`: the client is not connected to any \
                       server. `key:ERR_TIMEOUT`: the request timed out.",
-            example: "get 2 color",
+            example: "get c1 color",
             scripts: &["gossip/read-your-writes", "consensus/every-operation-is-a-block-of-one-chain"],
             ..CommandInfo::default()
         }
@@ -124,7 +124,7 @@ impl Command for CompareAndSwap {
                       FROM, or if the key does not exist. The transcript (the run's event log) shows a value mismatch \
                       as `ERR_PRECONDITION`, and a missing key as `ERR_KEY`. The interactive prompt of a standalone \
                       `client` shows `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST` instead.",
-            example: "cas 2 color blue green",
+            example: "cas c1 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()
         }

@@ -46,7 +46,7 @@ impl Command for PartitionNodes {
                       but leaves one server connected to both halves. `majorities-ring` lets each server reach a \
                       different majority. The partition lasts until `heal` or the next `partition`. A server that \
                       joins during the partition is isolated.",
-            example: "partition 0 | 1",
+            example: "partition s1 | s2 s3",
             scripts: &[
                 "network/a-partition-has-groups-and-heal-joins-them",
                 "network/a-partition-into-halves",

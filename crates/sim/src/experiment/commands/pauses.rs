@@ -24,7 +24,7 @@ impl Command for Pause {
                       server, and commands such as `printStore` show nothing for that server. `killServer` and `crash` \
                       still work on a paused server, and discard the queued events. A warning is printed if nothing \
                       was queued for the server during the pause.",
-            example: "pause 1",
+            example: "pause s1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()
         }
@@ -57,7 +57,7 @@ impl Command for Resume {
             details: "The messages and timers that were queued during the pause are delivered immediately, in the \
                       order in which they became due. A queued message is lost if its link was cut after the message \
                       was sent.",
-            example: "resume 1",
+            example: "resume s1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()
         }

@@ -42,7 +42,7 @@ impl Command for Exec {
                       node, as in `run`. The run fails if the command exits with a nonzero code, or takes longer than \
                       TIME (10s by default). A command that times out is killed. Use `async` or `par` to run `exec` \
                       concurrently with other commands.",
-            example: "exec c2 \"redis-cli -h s1 get color\" within 2s",
+            example: "exec c1 \"redis-cli -h s1 get color\" within 2s",
             ..CommandInfo::default()
         }
     }
@@ -165,7 +165,7 @@ impl Command for PrintLog {
             summary: "Print the last lines of a node's standard error.",
             details: "For a `network=ip` program, standard output is included. With several nodes, each line is \
                       prefixed with the node's name. `log all` prints the logs of the clients as well as the servers.",
-            example: "log 0",
+            example: "log s1",
             ..CommandInfo::default()
         }
     }

@@ -24,7 +24,7 @@ impl Command for ResetConnections {
                       connection get `ECONNRESET` immediately, even if the link is cut or held, and packets in flight \
                       are lost. A `connect` in progress fails with `ECONNREFUSED`. New connections are not affected. \
                       To clear network faults, use `network reset` instead.",
-            example: "reset 0 1",
+            example: "reset s1 s2",
             ..CommandInfo::default()
         }
     }

@@ -200,8 +200,8 @@ impl Command for RunProgram {
             details: "COMMAND is split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to \
                       the server's number and name, such as `0` and `s0`. `{id-1}` and `{id+5000}` expand to sums.\n\n\
                       By default, the program exchanges JSON messages on standard input and output; this is called the \
-                      node protocol. The program must support lockstep mode, in which splitbrain controls the \
-                      program's clock. See `master help manual node-protocol`. The option `agreement consensus` \
+                      node protocol. A plain Maelstrom program works as it is. A program may also support lockstep \
+                      mode, in which it gets its time and its timers from splitbrain. See `master help manual node-protocol`. The option `agreement consensus` \
                       declares that the program is a consensus system. A client may then send its requests to any \
                       server, not only to the server that it joined. The client tries the next server if the current \
                       server does not respond or returns error 11 (the error that a non-leader returns). Instead of \

@@ -42,7 +42,7 @@ impl Command for JoinServer {
                       that server are restored. (The `restart` command, by contrast, leaves links cut.) If `run` has \
                       selected another program since the server last started, the server runs the new program. If the \
                       server runs your own program, the command waits up to TIME for it to become ready.",
-            example: "joinServer 1",
+            example: "joinServer s4",
             ..CommandInfo::default()
         }
     }
@@ -133,7 +133,7 @@ impl Command for Kill {
                       even unsynced writes. To discard unsynced writes, use `crash` instead. Under the gossip \
                       protocol, clients stop using the killed server until `joinClient` or `createConnection` \
                       reconnects them. Under a consensus protocol, clients fail over to another server.",
-            example: "killServer 1",
+            example: "killServer s1",
             scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
             ..CommandInfo::default()
         }
@@ -193,7 +193,7 @@ impl Command for Restart {
                       If the server runs your own program, the command waits up to TIME for it to become ready. With \
                       `wait=none` it returns at once, and the next `restart` or `joinServer` waits for that server \
                       too. Use it for a server that needs a quorum to become ready.",
-            example: "restart 1",
+            example: "restart s1",
             scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
             ..CommandInfo::default()
         }
@@ -241,7 +241,7 @@ impl Command for PrintStore {
             }],
             summary: "Print a server's store, one `key:value` per line, sorted by key in byte order.",
             details: "For a dead or paused server, only a warning is printed.",
-            example: "printStore 1",
+            example: "printStore s1",
             ..CommandInfo::default()
         }
     }
@@ -285,7 +285,7 @@ impl Command for PrintBlockchain {
                       server has its own chain. That chain lists writes in the order in which the server applied them. \
                       A write is left out of the chain if the server already had a newer value for the key when the \
                       write arrived.",
-            example: "printBlockchain 1",
+            example: "printBlockchain s1",
             ..CommandInfo::default()
         }
     }
@@ -324,7 +324,7 @@ impl Command for PrintDepth {
             }],
             summary: "Print the number of blocks in a server's blockchain.",
             details: "A block is a log entry that holds one client operation. Only committed blocks are counted.",
-            example: "printDepth 1",
+            example: "printDepth s1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
         }

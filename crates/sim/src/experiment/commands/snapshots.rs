@@ -71,7 +71,7 @@ impl Command for Snapshot {
                       For programs with a `network`, `exec=\"COMMAND\"` captures the standard output of a command that \
                       prints the state, in place of PARTS. It starts on all running servers at once, as with `exec`. \
                       The run fails unless it exits with code 0 within 10s. It may print up to 1 MiB.",
-            example: "snapshot healed of=0,1 parts=store",
+            example: "snapshot healed of=s1,s2 parts=store",
             scripts: &["snapshots/servers-that-hold-the-same-are-said-once"],
             is_check: true,
             ..CommandInfo::default()

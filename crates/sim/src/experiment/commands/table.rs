@@ -104,7 +104,7 @@ fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Arc<dyn Command>> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use splitbrain_core::base::NodeKind;
+    use splitbrain_core::base::{NodeKind, NodeName};
     use splitbrain_script::{LineParser, Phase};
 
     use super::*;
@@ -135,19 +135,21 @@ mod tests {
         }
     }
 
+    fn node_names(line: &str) -> Vec<NodeName> {
+        line.split(|c: char| !c.is_alphanumeric()).filter_map(|word| word.parse().ok()).collect()
+    }
+
     /// Users copy examples from the help into their scripts.
     #[test]
     fn every_example_is_a_line_that_a_script_may_hold() {
         for command in TABLE.commands() {
             let mut parser = LineParser::new(&TABLE);
             if !matches!(command.phase, Phase::Setting | Phase::ClusterSetup) {
-                for line in ["joinServer 0", "joinServer 1", "joinClient 2 0"] {
-                    parser.parse_line(1, line).unwrap();
-                }
+                parser.parse_line(1, "cluster servers=3 clients=1").unwrap();
             }
             // These two examples are valid only after another command.
             let before = match command.name {
-                "await" => Some("async a = get 2 x"),
+                "await" => Some("async a = get c1 x"),
                 "end" => Some("par"),
                 _ => None,
             };
@@ -156,6 +158,8 @@ mod tests {
             }
             let statement = parser.parse_line(2, command.example).unwrap().expect("an example is no comment");
             assert_eq!(statement.command.name, command.name, "{}", command.example);
+            // The canonical form calls every node by its name, so an example with a bare number has fewer names.
+            assert_eq!(node_names(command.example), node_names(&statement.canonical()), "{}", command.example);
         }
     }
 

@@ -44,7 +44,7 @@ impl Command for SetClock {
                       time), `jump` moves only the date, as under Linux: monotonic clocks and relative timers are \
                       unaffected, and the date can go back to 1970. If the change affects none of the node's timers \
                       and the node never runs after the change, a warning reports that the change had no effect.",
-            example: "clock 1 rate 1.5",
+            example: "clock s1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",
                 "process/a-clock-jumps-ahead-and-back-again",

@@ -428,7 +428,7 @@ impl Command for CallServer {
             summary: "Send a request (a JSON object with a `type`) to a server, and print the response body.",
             details: "The command adds a `msg_id` field to the request, and omits `in_reply_to` from the printed \
                       response. If the request times out, ERR_TIMEOUT is printed.",
-            example: "call 0 {\"type\":\"echo\",\"echo\":1}",
+            example: "call s1 {\"type\":\"echo\",\"echo\":1}",
             ..CommandInfo::default()
         }
     }
