@@ -34,7 +34,7 @@ fn in_lines() {
             ("let old leader\ncrash old", "`let old = leader`"),
             ("params t = 1s\nwait $t", "`param t = 1s`"),
             ("vars t = 1s\nwait $t", "`param t = 1s`"),
-            ("when s1 sends append to followers: heal", "only known at run time"),
+            ("crash s1 when sends append to followers", "does not name a single server"),
         ],
     );
 }

@@ -5,6 +5,7 @@ mod determinism;
 mod failed_expectations;
 mod faults;
 mod model;
+mod node_selection;
 pub mod recordings;
 mod replay;
 mod server_state;

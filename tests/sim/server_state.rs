@@ -62,7 +62,7 @@ fn lines_without_a_meaning_are_refused() {
             ("let s4 = s1", 2, "node ID"),
             ("kill olld", 2, "did you mean `old`?"),
             ("when s1 dies: let new = leader", 2, "a line of its own"),
-            ("when old dies: heal", 2, "only known at run time"),
+            ("crash old at call 1", 2, "known before the run"),
             ("expect leader != follower", 2, "cannot be compared"),
             ("expect not get c1 a != 1", 2, "cannot be combined"),
             ("expect chain all prefix-of old", 2, "single servers"),

@@ -157,7 +157,7 @@ fn formatting_keeps_the_names() {
 fn wrong_uses_are_refused() {
     for (lines, error) in [
         ("crash db3", "expected one of db1 to db2"),
-        ("when db dies: heal", "does not name a single server"),
+        ("connect db", "does not name a single server"),
         ("partition db | db1", "is named twice"),
         ("! exec c1 \"ping {bd:NAME}\"", "unknown service `bd`"),
         ("let db3 = api", "belongs to a service"),

@@ -1,6 +1,6 @@
 //! Golden files that earlier releases wrote still pass, and a comparison with golden files compares something.
 //!
-//! `tests/released/golden` holds scripts with the golden files that the release in their path wrote. Never accept them
+//! `tests/released/golden` holds scripts with the golden files that the commit in their path wrote. Never accept them
 //! again: none of them matches under the current rules.
 
 use std::fs;
@@ -36,6 +36,14 @@ fn master(folder: &Folder, arguments: &[&str], script: &str) -> (i32, String) {
 #[test]
 fn they_pass_with_one_notice_each() {
     insta::assert_snapshot!(released().test(&[]).golden());
+}
+
+#[test]
+fn a_role_that_did_not_wait_for_the_first_election_passes_only_under_earlier_rules() {
+    let (folder, script) = (released(), "scripts/afcab8d1/no-leader-yet.txt");
+    let said = folder.test(&[script]);
+    assert!(said.code == 0 && said.out.contains("roles did not wait for a leader"), "{said:?}");
+    assert_eq!(folder.test(&[script, "--no-earlier-rules"]).code, 1);
 }
 
 #[test]

@@ -46,11 +46,17 @@ impl EarlierRules {
         if self == Self::Refused || !run.may_be_retried() {
             return Ok(None);
         }
-        Revision::EARLIER.into_iter().map(retry).find_map(Result::transpose).transpose()
+        let revisions = Revision::EARLIER.into_iter().filter(|revision| run.may_differ_under(*revision));
+        revisions.map(retry).find_map(Result::transpose).transpose()
     }
 }
 
 impl ComparedRun<'_> {
+    /// Returns whether a revision could give another run than all later ones.
+    fn may_differ_under(self, revision: Revision) -> bool {
+        if revision == Revision::Second { self.outcome.has_awaited_election } else { self.outcome.depends_on_revision }
+    }
+
     fn may_be_retried(self) -> bool {
         let findings = &self.outcome.findings;
         // An expectation may rely on who led under the earlier rules. A violation that `verify` or a workload finds is
@@ -62,7 +68,7 @@ impl ComparedRun<'_> {
             Verdict::NodeFault | Verdict::Mistake | Verdict::Environment | Verdict::Interrupted => false,
         };
         // Only a file that differs now and matches then shows that an earlier release accepted the script.
-        self.differs && self.outcome.depends_on_revision && may_depend_on_rules && findings.iter().all(is_expectation)
+        self.differs && may_depend_on_rules && findings.iter().all(is_expectation)
     }
 
     /// Returns the notice for a match under earlier rules. `update` says how to update the golden files.
@@ -70,12 +76,13 @@ impl ComparedRun<'_> {
     pub fn notice(self, update: impl Display) -> String {
         const MATCH: &str = "the golden files match only under the protocol rules of an earlier release";
         const EDIT: &str = "edit the script, because --accept cannot update a run that does not pass";
+        let cause = if self.outcome.has_awaited_election { ", in which roles did not wait for a leader" } else { "" };
         match (self.verdict, self.outcome.findings.first()) {
-            (Verdict::Passed, _) => format!("{MATCH}; {update}"),
+            (Verdict::Passed, _) => format!("{MATCH}{cause}; {update}"),
             (_, Some(ScriptFinding { line, .. })) => {
-                format!("{MATCH}; the expectation on line {line} no longer holds: {EDIT}")
+                format!("{MATCH}{cause}; the expectation on line {line} no longer holds: {EDIT}")
             }
-            (_, None) => format!("{MATCH}; the run is now undecided: {EDIT}"),
+            (_, None) => format!("{MATCH}{cause}; the run is now undecided: {EDIT}"),
         }
     }
 }

@@ -19,6 +19,7 @@ mod expectation;
 mod links;
 mod named_services;
 mod names;
+mod node_lists;
 mod nodes;
 mod numbers;
 mod texts;

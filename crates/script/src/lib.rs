@@ -57,7 +57,7 @@ pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};
 pub use parser::{LineParser, parse, parse_with};
-pub use reference::{NamedServers, NodeReference, Numbering, Role, ServiceStart, SourceSpan, Target};
+pub use reference::{Exclusion, NamedServers, NodeReference, Numbering, Role, ServiceStart, SourceSpan, Target};
 pub use remarks::Remarks;
 pub use source::Source;
 pub use table::{Entry, LineTyping, ParsedCommand, Script, Statement, Table};

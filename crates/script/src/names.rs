@@ -130,7 +130,7 @@ impl KnownNames {
         let [ones, others] = [one, other].map(|target| match target {
             Target::Node(node) => vec![node.name],
             Target::Named(named) => self.services.resolve(&named.name),
-            Target::Role(_) => Vec::new(),
+            Target::Role(_) | Target::Except(_) => Vec::new(),
         });
         one == other || ones.iter().any(|node| others.contains(node))
     }

@@ -357,7 +357,7 @@ impl<A> LineParser<A> {
         let mut reader = ArgumentReader::new(typed, &found, &self.known, &mut self.diagnostics);
         reader.reads_quotes = reads_quotes;
         let action = (found.entry.read)(&mut reader);
-        let ParsedLine { arguments, keys, roles, message_types, new_names, nested_at, comment_at } = reader.parsed;
+        let ParsedLine { arguments, keys, selectors, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
         if let Some(consoles) = self.table.typing.as_ref().and_then(|it| (it.consoles_after)(command, action.as_ref()))
         {
@@ -391,7 +391,7 @@ impl<A> LineParser<A> {
             is_typed_line: false,
             origin: None,
             arguments: arguments.into(),
-            roles: roles.into(),
+            selectors: selectors.into(),
             message_types: message_types.into(),
         };
         Some(Statement { parsed: Arc::new(parsed), nested, place })

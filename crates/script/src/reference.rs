@@ -7,6 +7,7 @@
 //! majority     more than half of the servers, drawn at random
 //! db, db2      the servers of a named service, and the second of them
 //! old          the servers to which an earlier line gave this name
+//! all except old   the other servers
 //! ```
 //!
 //! Deliberately missing: which servers have which role (known only when a script runs).
@@ -37,6 +38,9 @@ impl SourceSpan {
 
 /// The word between the ends of links that are meant in one direction only.
 pub(super) const ARROW: &str = "->";
+
+/// The word before the servers that a list leaves out. It is not reserved: released scripts may use it as a name or key.
+pub(super) const EXCEPT: &str = "except";
 
 /// A node that a script names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +86,30 @@ pub enum Target {
     Role(Role),
     /// The servers to which the script has given a name.
     Named(NamedServers),
+    /// The nodes of one list that are not in another.
+    Except(Exclusion),
+}
+
+/// `A except B`. Neither list contains another exclusion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exclusion {
+    /// The list before `except`. Its roles choose among the servers that are not excluded.
+    pub candidates: Box<[Target]>,
+    /// The list after `except`.
+    pub excluded: Box<[Target]>,
+}
+
+impl Exclusion {
+    /// Returns the targets of both lists.
+    pub fn targets(&self) -> impl Iterator<Item = &Target> {
+        self.candidates.iter().chain(&self.excluded)
+    }
+}
+
+impl fmt::Display for Exclusion {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {EXCEPT} {}", in_a_list(&self.candidates, ","), in_a_list(&self.excluded, ","))
+    }
 }
 
 impl Target {
@@ -92,6 +120,26 @@ impl Target {
             Self::Node(_) => true,
             Self::Role(role) => matches!(role, Role::Random | Role::Leader | Role::Follower),
             Self::Named(named) => named.is_single,
+            Self::Except(exclusion) => matches!(&*exclusion.candidates, [only] if only.is_single()),
+        }
+    }
+
+    /// Returns the node, if it is known before the run.
+    #[must_use]
+    pub fn fixed_node(&self) -> Option<NodeName> {
+        match self {
+            Self::Node(reference) => Some(reference.name),
+            Self::Role(_) | Self::Named(_) | Self::Except(_) => None,
+        }
+    }
+
+    /// Returns the roles that the target mentions.
+    #[must_use]
+    pub fn roles(&self) -> Vec<Role> {
+        match self {
+            Self::Node(_) | Self::Named(_) => Vec::new(),
+            Self::Role(role) => vec![*role],
+            Self::Except(exclusion) => exclusion.targets().flat_map(Self::roles).collect(),
         }
     }
 }
@@ -177,6 +225,7 @@ impl fmt::Display for Target {
             Self::Node(reference) => write!(formatter, "{reference}"),
             Self::Role(role) => formatter.write_str(role.word()),
             Self::Named(named) => formatter.write_str(&named.name),
+            Self::Except(exclusion) => write!(formatter, "{exclusion}"),
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
 use crate::parameter::{Parameter, Syntax};
 use crate::quoting::quote_all;
-use crate::reference::{NodeReference, Role, SourceSpan};
+use crate::reference::{NodeReference, Role, SourceSpan, Target};
 use crate::remarks::Remarks;
 use crate::words::command_name;
 
@@ -199,13 +199,18 @@ pub struct ParsedCommand<A> {
     pub origin: Option<Box<str>>,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
     pub arguments: Box<[Option<String>]>,
-    /// The roles that the arguments name, without those of a nested command.
-    pub roles: Box<[Role]>,
+    /// The roles and exclusions that the arguments name, without those of a nested command.
+    pub selectors: Box<[Target]>,
     /// The types of messages that the arguments name.
     pub message_types: Box<[String]>,
 }
 
 impl<A> ParsedCommand<A> {
+    /// Returns the roles that the arguments mention, without those of a nested command.
+    pub fn roles(&self) -> impl Iterator<Item = Role> {
+        self.selectors.iter().flat_map(Target::roles)
+    }
+
     /// Sets the text of the option `key`, or removes it. The caller changes the action to match.
     ///
     /// # Panics

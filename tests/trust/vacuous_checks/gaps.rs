@@ -220,7 +220,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
 #[test]
 fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
     for (kind, lines, verdict) in [
-        (GapKind::NoEffect, "crash leader", Verdict::Passed),
+        (GapKind::NoEffect, "restart s1", Verdict::Passed),
         (GapKind::Other, "put c1 x 1;", Verdict::Passed),
         (GapKind::NoEvidence, "verify linearizable", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),

@@ -62,6 +62,10 @@ pub enum Revision {
     /// they depose a leader after a round without answers.
     #[serde(rename = "1")]
     First,
+    /// The rules up to release 0.1.1. Servers follow those of `Latest`, but the roles of a script do not wait for the
+    /// first election.
+    #[serde(rename = "2-no-wait")]
+    Second,
     /// The rules of every new run.
     #[default]
     #[serde(rename = "2")]
@@ -76,7 +80,7 @@ pub enum Revision {
 impl Revision {
     /// The revisions of earlier releases, newest first.
     #[doc(hidden)]
-    pub const EARLIER: [Self; 2] = [Self::First, Self::Initial];
+    pub const EARLIER: [Self; 3] = [Self::Second, Self::First, Self::Initial];
 
     /// Returns the name of the revision in traces.
     #[doc(hidden)]
@@ -85,6 +89,7 @@ impl Revision {
         match self {
             Self::Initial => "0",
             Self::First => "1",
+            Self::Second => "2-no-wait",
             Self::Latest => "2",
             Self::Standalone => "2-standalone",
         }

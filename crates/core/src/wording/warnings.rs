@@ -101,8 +101,10 @@ two_texts! {
             message("{} is dead and has no role", server.in_words()),
         RoleWithoutLeader(role: &'static str) =>
             frozen("`{role}` names no server: nobody leads now; `wait 1s` or an operation first lets one be elected")
-            message("`{role}` matches no server: there is no leader; add `wait 1s` or an operation to allow an election"),
-        EmptyRole(role: &'static str) =>
+            message("`{role}` matches no server: there is no leader"),
+        NoFirstElection(role: &'static str, limit: Span) =>
+            frozen("`{role}` matches no server: no leader was elected within {limit}"),
+        EmptyRole(role: String) =>
             frozen("`{role}` names no server here")
             message("`{role}` matches no server that this command applies to"),
         IncompleteRole(role: &'static str, wanted: usize, found: usize) =>

@@ -5,21 +5,24 @@
 
 use std::fmt;
 
-use splitbrain_core::base::NodeName;
-
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::links::EVERYBODY;
 use crate::arguments::reader::ArgumentReader;
-use crate::reference::NodeReference;
+use crate::reference::{Target, in_a_list};
 use crate::words::Word;
+
+const SENDS: &str = "sends";
+const TO: &str = "to";
+/// The words for the two sides of a [`SendingPoint`].
+const SIDES: [&str; 2] = ["before", "after"];
 
 /// The event that a command waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WhenCondition {
-    /// The node sends a matching message.
-    Sends(NodeReference, MessagePattern),
-    /// The node dies, for any reason.
-    Dies(NodeReference),
+    /// One of the nodes sends a matching message.
+    Sends(Vec<Target>, MessagePattern),
+    /// One of the nodes dies, for any reason.
+    Dies(Vec<Target>),
 }
 
 /// Selects messages by their type, and optionally by their recipient.
@@ -27,41 +30,35 @@ pub enum WhenCondition {
 pub struct MessagePattern {
     /// The type of the messages.
     pub kind: String,
-    /// The recipient of the messages. `None` stands for any recipient.
-    pub to: Option<NodeReference>,
+    /// The possible recipients of the messages. `None` stands for any recipient.
+    pub to: Option<Vec<Target>>,
 }
 
 /// A point before or after the sending of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendingPoint {
-    /// The message.
+    /// The sender, if the script names it.
+    pub from: Option<Vec<Target>>,
+    /// The message, which has at most one recipient.
     pub message: MessagePattern,
     /// Whether the point is after the sending, which is the default.
     pub is_sent: bool,
-}
-
-impl MessagePattern {
-    /// Returns the recipient, unless any recipient matches.
-    #[must_use]
-    pub fn recipient(&self) -> Option<NodeName> {
-        self.to.as_ref().map(|reference| reference.name)
-    }
 }
 
 /// Writes the event as scripts do: `s1 sends write to s3`, `s1 dies`.
 impl fmt::Display for WhenCondition {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Sends(from, message) => write!(formatter, "{from} {message}"),
-            Self::Dies(node) => write!(formatter, "{node} dies"),
+            Self::Sends(from, message) => write!(formatter, "{} {message}", in_a_list(from, ",")),
+            Self::Dies(nodes) => write!(formatter, "{} dies", in_a_list(nodes, ",")),
         }
     }
 }
 
 impl fmt::Display for MessagePattern {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let to = self.to.as_ref().map_or_else(|| EVERYBODY.to_owned(), |node| node.to_string());
-        write!(formatter, "sends {} to {to}", self.kind)
+        let to = self.to.as_ref().map_or_else(|| EVERYBODY.to_owned(), |nodes| in_a_list(nodes, ","));
+        write!(formatter, "{SENDS} {} {TO} {to}", self.kind)
     }
 }
 
@@ -77,54 +74,87 @@ parameter_kinds! {
 impl<'r> ArgumentReader<'r> {
     /// Parses an event, and the colon after it.
     fn condition(&mut self, word: &Word<'r>) -> Option<WhenCondition> {
-        let node = self.known_node(None, word);
+        let nodes = self.listed_targets(None, word);
         // The colon may touch the word: `s1 dies:`.
         if self.peek().is_some_and(|word| word.text.split(':').next() == Some("dies")) {
             let dies = self.next_word()?;
             self.cut_at(':', &dies)?;
-            return node.map(WhenCondition::Dies);
+            return nodes.map(WhenCondition::Dies);
         }
-        let sends = match self.word_behind(word, "sends")? {
-            sends if sends.text == "sends" => sends,
+        let sends = match self.word_behind(word, SENDS)? {
+            sends if sends.text == SENDS => sends,
             other => return self.refuse_rest("sends` or `dies", &other),
         };
-        let message = self.message_pattern(&sends, Some(':'))?;
-        let node = node?;
-        if let Some(to) = message.recipient() {
-            self.check_ends(&(node.name, word.range.clone()), &(to, word.range.clone()));
+        let message = self.message_before_colon(&sends)?;
+        let nodes = nodes?;
+        if let ([Target::Node(from)], Some([Target::Node(to)])) = (&nodes[..], message.to.as_deref()) {
+            self.check_ends(&(from.name, word.range.clone()), &(to.name, word.range.clone()));
         }
-        Some(WhenCondition::Sends(node, message))
+        Some(WhenCondition::Sends(nodes, message))
+    }
+
+    /// Parses the type and the recipients of a message, which follow `sends`, and the colon after them.
+    fn message_before_colon(&mut self, sends: &Word<'r>) -> Option<MessagePattern> {
+        let kind = self.word_behind(sends, "TYPE to B")?;
+        // Only a colon at its end is no part of a type: `tcp:80`.
+        if let Some(kind) = kind.text.strip_suffix(':').filter(|kind| !kind.is_empty())
+            && self.peek().is_none_or(|word| word.text != TO)
+        {
+            return Some(self.message_pattern(kind, None));
+        }
+        let to = self.keyword_behind(&kind, TO)?;
+        let first = self.word_behind(&to, "B")?;
+        let mut recipients = self.list_words(&first);
+        if let Some(last) = recipients.iter().position(|word| word.text.contains(':')) {
+            recipients.truncate(last + 1);
+        }
+        let last = recipients.pop()?;
+        recipients.push(self.cut_at(':', &last)?);
+        let to = match &recipients[..] {
+            [only] if only.text == EVERYBODY => None,
+            _ => Some(self.targets(None, &recipients)?),
+        };
+        Some(self.message_pattern(kind.text, to))
     }
 
     /// Parses a point before or after the sending of a message.
     fn sending_point(&mut self, word: &Word<'r>) -> ReadValue<SendingPoint> {
-        if word.text != "sends" {
-            return self.refuse_rest("sends", word);
+        let (mut from, mut sends) = (None, word.clone());
+        if word.text != SENDS {
+            if !self.known.are_targets(word.text.trim_end_matches(',')) {
+                return self.refuse_rest(SENDS, word);
+            }
+            from = Some(self.listed_targets(None, word)?);
+            sends = self.keyword_behind(word, SENDS)?;
         }
-        let message = self.message_pattern(word, None)?;
-        let side = self.peek().map(|word| word.text).filter(|word| ["before", "after"].contains(word));
-        let mut text = message.to_string();
+        let message = self.message_for_one(&sends)?;
+        let mut text = from.as_ref().map_or_else(String::new, |from| in_a_list(from, ",") + " ");
+        text += &message.to_string();
+        let side = self.peek().map(|word| word.text).filter(|word| SIDES.contains(word));
         if let Some(side) = side {
             self.next_word();
             text.extend([" ", side]);
         }
-        Some((SendingPoint { message, is_sent: side != Some("before") }, text))
+        Some((SendingPoint { from, message, is_sent: side != Some("before") }, text))
     }
 
-    /// Parses the type and the recipient of a message, which follow `sends`. If `end` is given, that character must
-    /// follow them.
-    fn message_pattern(&mut self, sends: &Word<'r>, end: Option<char>) -> Option<MessagePattern> {
+    /// Parses the type of a message, which follows `sends`, and its recipient, if there is one.
+    fn message_for_one(&mut self, sends: &Word<'r>) -> Option<MessagePattern> {
         let kind = self.word_behind(sends, "TYPE to B")?;
-        let to = self.keyword_behind(&kind, "to")?;
-        let mut recipient = self.word_behind(&to, "B")?;
-        if let Some(end) = end {
-            recipient = self.cut_at(end, &recipient)?;
+        if self.peek().is_none_or(|word| SIDES.contains(&word.text)) {
+            return Some(self.message_pattern(kind.text, None));
         }
+        let to = self.keyword_behind(&kind, TO)?;
+        let recipient = self.word_behind(&to, "B")?;
         let to = match recipient.text {
             EVERYBODY => None,
-            _ => Some(self.known_node(None, &recipient)?),
+            _ => Some(vec![self.single_target(None, &recipient)?]),
         };
-        self.parsed.message_types.push(kind.text.to_owned());
-        Some(MessagePattern { kind: kind.text.to_owned(), to })
+        Some(self.message_pattern(kind.text, to))
+    }
+
+    fn message_pattern(&mut self, kind: &str, to: Option<Vec<Target>>) -> MessagePattern {
+        self.parsed.message_types.push(kind.to_owned());
+        MessagePattern { kind: kind.to_owned(), to }
     }
 }

@@ -92,7 +92,7 @@ impl LinkEnd {
     fn names(&self, all: &[NodeName], nodes_of: impl Fn(&Target) -> Vec<NodeName>) -> Vec<NodeName> {
         let names_of = |target: &Target| match target {
             Target::Node(reference) => vec![reference.name],
-            Target::Role(_) | Target::Named(_) => nodes_of(target),
+            Target::Role(_) | Target::Named(_) | Target::Except(_) => nodes_of(target),
         };
         match self {
             Self::All => all.to_vec(),
@@ -249,7 +249,8 @@ impl<'r> ArgumentReader<'r> {
         if word.text == EVERYBODY {
             return Some(LinkEnd::All);
         }
-        self.listed_targets(None, word).map(LinkEnd::Nodes)
+        let words = self.list_words(word);
+        self.targets(None, &words).map(LinkEnd::Nodes)
     }
 
     /// Parses links, optionally with the number and the type of messages before them.
@@ -301,27 +302,29 @@ impl<'r> ArgumentReader<'r> {
     /// Parses groups of nodes separated by `|`. A single word that is no node is reported as an unknown one of the
     /// `shapes`.
     fn groups(&mut self, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
-        let mut groups: Vec<Vec<Target>> = vec![Vec::new()];
-        let mut is_whole = true;
         let words: Vec<_> = self.take_rest(first).iter().flat_map(split_at_bars).collect();
-        for (index, next) in words.iter().enumerate() {
-            if next.text == "|" {
-                groups.push(Vec::new());
-            } else if groups.len() == 1
-                && groups[0].is_empty()
-                && index + 1 == words.len()
-                && looks_like_a_name(next.text)
-            {
-                self.report_no_choice(shapes, next);
-                return None;
-            } else if let Some(target) = self.target(None, next) {
+        if let [only] = &words[..]
+            && looks_like_a_name(only.text)
+        {
+            self.report_no_choice(shapes, only);
+            return None;
+        }
+        let mut groups: Vec<Vec<Target>> = Vec::new();
+        let mut is_whole = true;
+        for group in words.split(|word| word.text == "|") {
+            groups.push(Vec::new());
+            // An exclusion is one target that consists of all words of its group.
+            let words_per_target = if self.find_except(group).is_some() { group.len() } else { 1 };
+            for member in group.chunks(words_per_target) {
+                let Some(target) = self.targets(None, member).and_then(|mut targets| targets.pop()) else {
+                    is_whole = false;
+                    continue;
+                };
                 if groups.iter().flatten().any(|other| self.known.overlap(other, &target)) {
-                    self.refuse::<()>(next, "is named twice in the partition", "a node can be in only one group");
+                    self.refuse::<()>(&member[0], "is named twice in the partition", "a node can be in only one group");
                     is_whole = false;
                 }
-                groups.last_mut().expect("there is one from the start").push(target);
-            } else {
-                is_whole = false;
+                groups.last_mut().expect("one was just added").push(target);
             }
         }
         if is_whole && groups.iter().any(Vec::is_empty) {

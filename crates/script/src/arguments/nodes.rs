@@ -5,14 +5,14 @@ use std::ops::{Range, RangeInclusive};
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::{NamedService, NodeKind, NodeName, limits};
 
-use crate::arguments::kind::{ReadValue, parameter_kinds};
+use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
 use crate::command::ConsoleShape;
 use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest_choice;
-use crate::reference::{NodeReference, Role, Target, in_a_list, looks_like_a_name};
+use crate::reference::{EXCEPT, NodeReference, Role, Target, in_a_list, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -38,14 +38,14 @@ parameter_kinds! {
     /// The number of clients that this command joins, which may be 0. They are numbered from 1.
     NewClients: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Client, 0..=limits::CLUSTER_CLIENTS, word);
 
-    /// A server that joined on an earlier line.
-    Server: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Server), word).as_ref().map(one);
+    /// One server, by name or by role.
+    Server: Target, Node => |reader, _, word| reader.single_target(Some(NodeKind::Server), word).map(with_text);
     /// A client that joined on an earlier line.
     Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).as_ref().map(one);
     /// A server or client that joined on an earlier line.
     Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).as_ref().map(one);
     /// One end of a connection. The two ends of a command must be different nodes, and not both built-in clients.
-    ConnectionEnd: NodeName, LinkEnd => |reader, _, word| reader.connection_end(word).as_ref().map(one);
+    ConnectionEnd: Target, LinkEnd => |reader, _, word| reader.connection_end(word).map(with_text);
 
     /// Servers separated by commas, by name or by role.
     Servers: Vec<Target>, Nodes => |reader, _, word| {
@@ -122,6 +122,9 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses a node that joined on an earlier line, of the kind `wanted` or of any kind.
     pub(super) fn known_node(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<NodeReference> {
+        if wanted == Some(NodeKind::Client) && self.is_selector(word.text) && word.range.end >= self.behind_name {
+            return self.refuse(word, "stands for servers", "this argument needs a client, such as c1");
+        }
         let id = self.id(word)?;
         if let Some(client) = self.standalone_client(id) {
             return Some(self.known.nodes.reference(client));
@@ -161,32 +164,36 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses one end of a connection, and checks the second end against the first.
-    fn connection_end(&mut self, word: &Word<'_>) -> Option<NodeReference> {
-        let node = self.known_node(None, word)?;
-        let end = (node.name, word.range.clone());
-        if let Some(first) = self.first_end.replace(end.clone()) {
-            self.check_ends(&first, &end);
+    fn connection_end(&mut self, word: &Word<'_>) -> Option<Target> {
+        let target = self.single_target(None, word)?;
+        if let Some(node) = target.fixed_node() {
+            let end = (node, word.range.clone());
+            if let Some(first) = self.first_end.replace(end.clone()) {
+                self.check_ends(&first, &end);
+            }
         }
-        Some(node)
+        Some(target)
     }
 
-    /// Parses the nodes or roles of the list with commas that begins with `first`.
-    pub(super) fn listed_targets(&mut self, wanted: Option<NodeKind>, first: &Word<'r>) -> Option<Vec<Target>> {
-        let words = self.comma_separated(first);
-        self.targets(wanted, &words)
-    }
-
-    /// Parses nodes of the kind `wanted`, or of any kind, by name or by role.
-    fn targets(&mut self, wanted: Option<NodeKind>, words: &[Word<'r>]) -> Option<Vec<Target>> {
-        // All words are parsed before the results are combined, so that each error is reported.
-        let read: Vec<_> = words.iter().map(|word| self.target(wanted, word)).collect();
-        read.into_iter().collect()
+    /// Parses a node, or a role or name that stands for at most one.
+    pub(super) fn single_target(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<Target> {
+        // A standalone node knows no roles.
+        if self.known.nodes.is_standalone {
+            return self.known_node(wanted, word).map(Target::Node);
+        }
+        let target = self.target(wanted, word)?;
+        if target.is_single() {
+            return Some(target);
+        }
+        let expected = self.members_like(word.text);
+        let expected = expected.as_deref().unwrap_or("expected one server, such as s1, `leader` or `follower`");
+        self.refuse(word, "does not name a single server", expected)
     }
 
     /// Parses a node of the kind `wanted`, or of any kind, a role, or a name for servers.
     pub(super) fn target(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<Target> {
         if let Some(role) = Role::of(word.text) {
-            self.parsed.roles.push(role);
+            self.parsed.selectors.push(Target::Role(role));
             return Some(Target::Role(role));
         }
         if !looks_like_a_name(word.text) || self.known.node_id(word.text).is_some() {
@@ -194,6 +201,14 @@ impl<'r> ArgumentReader<'r> {
         }
         if let Some(named) = self.known.servers.get(word.text) {
             return Some(Target::Named(named.clone()));
+        }
+        if word.text == EXCEPT {
+            self.skip_rest();
+            return self.refuse(
+                word,
+                "must stand between two lists of servers",
+                "write, for example, `all except s1,s2`",
+            );
         }
         if let Some(members) = self.members_like(word.text) {
             return self.refuse(word, "is not a server of its service", members);
@@ -213,6 +228,11 @@ impl<'r> ArgumentReader<'r> {
                 .did_you_mean(nearest_choice(word.text, words.into_iter().chain(names)))
         });
         None
+    }
+
+    /// Returns whether a word is a role, or a name that does not stand for one fixed node.
+    fn is_selector(&self, word: &str) -> bool {
+        self.known.node_id(word).is_none() && (self.known.servers.contains_key(word) || Role::of(word).is_some())
     }
 
     /// Returns the names to choose from, if a word is the name of a service with or without a number.
@@ -238,7 +258,7 @@ impl<'r> ArgumentReader<'r> {
             None if word.range.end < self.behind_name => {
                 self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1")
             }
-            None if self.known.servers.contains_key(word.text) || Role::of(word.text).is_some() => {
+            None if self.is_selector(word.text) => {
                 self.refuse(word, "is only known at run time", "this argument needs a fixed node, such as s1 or c1")
             }
             None => self.refuse(word, "is not a node ID such as 1, s1 or c1", what_an_id_is(word.text)),

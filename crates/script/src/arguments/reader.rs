@@ -8,12 +8,13 @@ use std::ops::Range;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::store::Value;
 
+use crate::arguments::phrases::described;
 use crate::command::{CommandInfo, ConsoleForm, ConsoleShape};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::names::{KnownNames, NewNames};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::quoting::QUOTED;
-use crate::reference::{ARROW, Role, looks_like_a_name};
+use crate::reference::{ARROW, Target, looks_like_a_name};
 use crate::source_line::SourceLine;
 use crate::table::FoundCommand;
 use crate::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, is_in_parentheses};
@@ -25,8 +26,8 @@ pub(crate) struct ParsedLine {
     pub(crate) arguments: Vec<Option<String>>,
     /// The place of the keyword or key of each parameter that has one and was given.
     pub(crate) keys: Vec<Option<Range<usize>>>,
-    /// The roles that the line names.
-    pub(crate) roles: Vec<Role>,
+    /// The roles and exclusions that the line names.
+    pub(crate) selectors: Vec<Target>,
     /// The types of messages that the line names.
     pub(crate) message_types: Vec<String>,
     /// The names that the line defines for later lines.
@@ -35,6 +36,14 @@ pub(crate) struct ParsedLine {
     pub(crate) nested_at: Option<usize>,
     /// The byte at which the comment after the last word begins, if there is one and no nested command.
     pub(crate) comment_at: Option<usize>,
+}
+
+/// Nodes with spaces between them, where a list needs commas. That is no error in itself, since a key may look like a node.
+pub(super) struct SpacedList {
+    /// The bytes at which an error is probably due to the spaces.
+    pub(super) suspect: Range<usize>,
+    /// The list with commas.
+    pub(super) corrected: String,
 }
 
 /// Returns the parameters whose arguments are typed after a command's name. At a console that is all but the first,
@@ -65,6 +74,8 @@ pub struct ArgumentReader<'r> {
     /// The number of errors before the arguments of this line.
     earlier: usize,
     pub(super) first_end: Option<(NodeName, Range<usize>)>,
+    /// The last list of nodes, if more nodes follow it without a comma.
+    pub(super) spaced_list: Option<SpacedList>,
     /// Whether quotes enclose keys and values, instead of being part of them.
     pub(crate) reads_quotes: bool,
     /// The results apart from the fields of the command.
@@ -112,6 +123,7 @@ impl<'r> ArgumentReader<'r> {
             earlier: diagnostics.count(),
             diagnostics,
             first_end: None,
+            spaced_list: None,
             reads_quotes: false,
             parsed,
         }
@@ -294,7 +306,7 @@ impl<'r> ArgumentReader<'r> {
             return;
         }
         let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
-        let (place, noun) = (self.line.place(at..at), super::phrases::described(&name));
+        let (place, noun) = (self.line.place(at..at), described(&name));
         let error = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));

@@ -11,6 +11,7 @@ use crate::arguments::phrases::{described, enumerated, expected_one_of, marked};
 use crate::arguments::reader::{ArgumentReader, typed_parameters};
 use crate::arguments::texts::{LITERALS_HELP, correct_literal, explain_literal};
 use crate::diagnostic::Diagnostic;
+use crate::directives::leading_name;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest;
@@ -23,9 +24,31 @@ impl ArgumentReader<'_> {
     /// help.
     pub(super) fn report(&mut self, range: Range<usize>, make: impl FnOnce(&Self, SourceSpan) -> Diagnostic) {
         // Errors that are not shown are only counted: computing a suggestion costs more than parsing the line.
-        let made =
-            if self.diagnostics.keeps() { Some(self.with_hint(make(self, self.line.place(range)))) } else { None };
+        let made = self.diagnostics.keeps().then(|| {
+            let mut error = make(self, self.line.place(range.clone()));
+            if let Some(advice) = self.advice_about_nodes(range) {
+                error = error.more_help(&advice);
+            }
+            self.with_hint(error)
+        });
         self.diagnostics.add_made(made);
+    }
+
+    /// Returns advice for an error at these bytes, if it comes from a common mistake with lists or names of servers.
+    fn advice_about_nodes(&self, range: Range<usize>) -> Option<String> {
+        if let Some(list) = self.spaced_list.as_ref().filter(|list| list.suspect.contains(&range.start)) {
+            return Some(format!("separate several nodes with commas and no spaces: `{}`", list.corrected));
+        }
+        let marked = self.line.text.get(range)?;
+        let mut names = marked.split('$').skip(1).map(|rest| leading_name(rest.trim_start_matches('{')));
+        if let Some(name) = names.find(|name| self.known.servers.contains_key(*name)) {
+            return Some(format!(
+                "`{name}` names servers: write it without `$`, or declare a value with `param {name} = VALUE`"
+            ));
+        }
+        let name = &self.parsed.new_names.servers.as_ref()?.name;
+        let is_value = marked.starts_with(|first: char| first.is_ascii_digit());
+        is_value.then(|| format!("`let` only names servers; for a value, write `param {name} = {marked}`"))
     }
 
     fn with_hint(&self, error: Diagnostic) -> Diagnostic {
@@ -228,11 +251,6 @@ impl ArgumentReader<'_> {
             if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
                 return error
                     .more_help(&format!("omit `{typed}`: a console command applies to the console's own node"));
-            }
-            let last = reader.command.parameters.last().map(Parameter::called);
-            let takes_several = last.is_some_and(|last| last == "SERVERS" || last == "NODES");
-            if takes_several && reader.console.is_none() && NodeId::of(first.text).is_some() {
-                return error.more_help("separate several nodes with commas and no spaces: `s1,s2`");
             }
             if keywords.is_empty() && reader.command.parameters.iter().any(|one| one.place == ArgumentPosition::AtEnd) {
                 return error.more_help("the quoted message must be the last argument");

@@ -28,7 +28,7 @@ use crate::nearest::nearest;
 use crate::notation::{SECTIONS, SKELETON};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::quoting::begins_comment;
-use crate::reference::{Role, SourceSpan};
+use crate::reference::{EXCEPT, Role, SourceSpan};
 use crate::source_line::MappedLine;
 use crate::table::{Table, in_quotes};
 use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, flow_scalar, hint_in_yaml, key_in_yaml};
@@ -488,7 +488,7 @@ impl<A> StepWriter<'_, A> {
                 self.refuse(node.place, what, "not expected here", "write related arguments as a flat list of strings");
                 continue;
             };
-            if self.is_word(text) {
+            if is_exclusion(&text.text) || self.is_word(text) {
                 if index > 0 {
                     self.line.mark(",");
                 }
@@ -509,7 +509,11 @@ impl<A> StepWriter<'_, A> {
                     self.refuse(node.place, what, "not expected here", "example: - partition: [[s1, s2], [s3]]");
                     continue;
                 };
-                self.word(text);
+                if is_exclusion(&text.text) {
+                    self.words(text, false);
+                } else {
+                    self.word(text);
+                }
             }
         }
     }
@@ -632,6 +636,12 @@ fn names_node(node: &Node) -> bool {
         || parse_number(text).is_some()
         || text.parse::<NodeName>().is_ok()
         || Role::of(text).is_some()
+}
+
+/// Returns whether a text has the form `A except B`, which can stand in a list of nodes although it has spaces.
+fn is_exclusion(text: &str) -> bool {
+    let words: Vec<_> = text.split(' ').collect();
+    words.contains(&EXCEPT) && !text.contains(char::is_control) && !words.into_iter().any(begins_comment)
 }
 
 /// Returns whether a command changes links and nothing else.

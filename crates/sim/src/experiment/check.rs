@@ -6,7 +6,7 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
-use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Source, nearest_choice};
+use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, nearest_choice};
 
 use crate::experiment::command::{LeaderUse, Script, Statement};
 use crate::experiment::commands::TABLE;
@@ -200,7 +200,7 @@ fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
 
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.
 pub(super) fn needs_leader(statement: &Statement) -> bool {
-    let names_one = statement.roles.iter().any(|role| role.needs_a_leader());
+    let names_one = statement.roles().any(Role::needs_a_leader);
     names_one || statement.action.facts().leader_use.is_some()
 }
 
@@ -221,7 +221,7 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
         return None;
     }
     let name = protocol.name;
-    let mut roles = statement.and_nested().flat_map(|statement| &statement.roles);
+    let mut roles = statement.and_nested().flat_map(|statement| statement.roles());
     let role = roles.find(|role| role.needs_a_leader());
     let message = match role {
         Some(role) => format!("the role `{}` does not exist in {name}", role.word()),

@@ -3,7 +3,7 @@
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
 //! 1. `state`: the state of a run, which commands read and change.
-//! 2. `execution`, `beginnings`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
+//! 2. `execution`, `beginnings`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `membership`, `reference`: checks across commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
@@ -23,6 +23,7 @@ mod excuses;
 mod execution;
 mod final_gaps;
 mod inspection;
+mod leaderless;
 mod placeholders;
 mod roles;
 

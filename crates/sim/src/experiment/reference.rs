@@ -97,7 +97,7 @@ const SYNTAX: &str = "\
     number means a server or a client, whichever the command expects, and a server if it accepts both. SERVERS, NODES \
     and the ends of a link may be a list (s1,s3) or a selector that is resolved when the command runs: all, majority, \
     minority, random and, if the protocol has a leader, leader, follower (one) or followers. A name from `let` \
-    works there too. `s1: printStore` runs a command at the \
+    works there too, and so does `all except old`. `s1: printStore` runs a command at the \
     console of s1, and is the same as `printStore s1`. At a console, keys and values may be Python literals: `c1: put \
     'a' {'x': 1}`. `name(a, b)` is the same as `name a b`. `#` and `//` start a comment. Durations are written as \
     50ms, 2s, 1.5s, 10us or 1min.";

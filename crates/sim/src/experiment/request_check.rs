@@ -133,7 +133,7 @@ impl RequestCheck {
             match target {
                 Target::Node(node) => servers.push(node.name),
                 Target::Named(named) => servers.extend(self.services.named(&named.name)?.servers()),
-                Target::Role(_) => return None,
+                Target::Role(_) | Target::Except(_) => return None,
             }
         }
         Some(servers)

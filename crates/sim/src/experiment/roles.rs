@@ -8,44 +8,59 @@
 //! The leader is the server that reports that it leads. Of several, it is the one with the greatest term.
 //!
 //! A name from `let` stands for its servers whether they are eligible or not, as a list of them would.
+//!
+//! In `A except B`, the roles of A choose among the servers that B leaves. So `random except leader` is never empty by
+//! chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::fault::AwaitedMessage;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::RunWarning;
-use splitbrain_script::{Role, Target};
+use splitbrain_script::{Exclusion, MessagePattern, Role, Target};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::execution::is_fault;
 use crate::experiment::inspection::names;
+use crate::experiment::leaderless::refuse_without_leader;
 use crate::experiment::state::{ChoicePurpose, Contradiction, Experiment, RoleChoice, ServerCondition, is_random};
 
 /// Says whether a role may stand for a server.
 pub type Eligible = fn(&SimulatedCluster, NodeName) -> bool;
 
-/// The nodes that each role and name of a command stands for.
+/// The nodes that each role, name and exclusion of a command stands for.
 #[derive(Debug)]
 pub struct ResolvedRoles {
     roles: BTreeMap<Role, Vec<NodeName>>,
     names: Rc<BTreeMap<String, Vec<NodeName>>>,
+    exclusions: Vec<(Exclusion, Vec<NodeName>)>,
 }
 
 impl ResolvedRoles {
     /// Returns the nodes that a target stands for.
     pub fn nodes_of(&self, target: &Target) -> Vec<NodeName> {
-        match target {
-            Target::Node(reference) => vec![reference.name],
-            Target::Role(role) => self.roles.get(role).cloned().unwrap_or_default(),
-            Target::Named(named) => self.names.get(&named.name).cloned().unwrap_or_default(),
-        }
+        let nodes = match target {
+            Target::Node(reference) => return vec![reference.name],
+            Target::Role(role) => self.roles.get(role),
+            Target::Named(named) => self.names.get(&named.name),
+            Target::Except(exclusion) => {
+                self.exclusions.iter().find(|(known, _)| known == exclusion).map(|(_, nodes)| nodes)
+            }
+        };
+        nodes.cloned().unwrap_or_default()
+    }
+
+    /// Returns the node of a target that stands for at most one. If there is none, that was reported.
+    pub fn node_of(&self, target: &Target) -> Option<NodeName> {
+        self.nodes_of(target).first().copied()
     }
 
     /// Returns the nodes that several targets stand for, each once.
-    fn nodes_of_all(&self, targets: &[Target]) -> Vec<NodeName> {
+    pub fn nodes_of_all(&self, targets: &[Target]) -> Vec<NodeName> {
         let mut nodes = Vec::new();
         for node in targets.iter().flat_map(|target| self.nodes_of(target)) {
             if !nodes.contains(&node) {
@@ -53,6 +68,15 @@ impl ResolvedRoles {
             }
         }
         nodes
+    }
+
+    /// Returns the messages that match a pattern, one for each recipient that it names.
+    pub fn awaited_messages(&self, pattern: &MessagePattern) -> Vec<AwaitedMessage> {
+        let message_to = |to| AwaitedMessage { kind: pattern.kind.clone(), to };
+        match &pattern.to {
+            Some(targets) => self.nodes_of_all(targets).into_iter().map(Some).map(message_to).collect(),
+            None => vec![message_to(None)],
+        }
     }
 }
 
@@ -86,15 +110,111 @@ fn resolve_for(
     eligible: Eligible,
     purpose: &ChoicePurpose,
 ) -> Result<ResolvedRoles, RunError> {
-    let roles: BTreeSet<_> = statement.roles.iter().copied().collect();
-    let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names: Rc::clone(&experiment.server_names) };
-    if roles.is_empty() {
+    let names = Rc::clone(&experiment.server_names);
+    let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names, exclusions: Vec::new() };
+    if statement.selectors.is_empty() {
         return Ok(resolved);
     }
-    let order = random_order(experiment, statement.canonical());
+    let mut chooser = Chooser { order: random_order(experiment, statement.canonical()), eligible, choices: Vec::new() };
+    let (mut roles, mut exclusions) = (BTreeSet::new(), Vec::new());
+    for selector in &statement.selectors {
+        match selector {
+            Target::Except(exclusion) if exclusions.contains(&exclusion) => {}
+            Target::Except(exclusion) => exclusions.push(exclusion),
+            _ => roles.extend(selector.roles()),
+        }
+    }
     for role in roles {
-        let leader = experiment.cluster.leader();
-        let mut order = order.clone();
+        resolved.roles.insert(role, chooser.resolve_role(experiment, role, eligible)?);
+    }
+    for exclusion in exclusions {
+        let nodes = chooser.resolve_exclusion(experiment, exclusion, &resolved)?;
+        resolved.exclusions.push((exclusion.clone(), nodes));
+    }
+    compare_choices(experiment, statement, chooser.choices, purpose)?;
+    Ok(resolved)
+}
+
+/// Chooses the servers for one execution of a command.
+struct Chooser {
+    /// All servers, in random order.
+    order: Vec<NodeName>,
+    /// The servers to which the command applies.
+    eligible: Eligible,
+    /// What random roles have stood for so far.
+    choices: Vec<(Role, Vec<NodeName>)>,
+}
+
+impl Chooser {
+    /// Returns the servers of a role, and reports them.
+    fn resolve_role(
+        &mut self,
+        experiment: &mut Experiment,
+        role: Role,
+        eligible: Eligible,
+    ) -> Result<Vec<NodeName>, RunError> {
+        let servers = self.choose(experiment, role, |server| eligible(&experiment.cluster, server));
+        if lacks_leader(experiment, role) {
+            refuse_without_leader(experiment, role)?;
+        } else {
+            report_nodes(experiment, role.word(), &servers)?;
+            self.warn_if_incomplete(experiment, role, &servers)?;
+        }
+        Ok(servers)
+    }
+
+    /// Returns the nodes of `A except B`, and reports them.
+    fn resolve_exclusion(
+        &mut self,
+        experiment: &mut Experiment,
+        exclusion: &Exclusion,
+        resolved: &ResolvedRoles,
+    ) -> Result<Vec<NodeName>, RunError> {
+        // Without a leader, `crash all except leader` must not crash all servers.
+        if let Some(role) = exclusion.targets().flat_map(Target::roles).find(|role| lacks_leader(experiment, *role)) {
+            refuse_without_leader(experiment, role)?;
+            return Ok(Vec::new());
+        }
+        let mut excluded = Vec::new();
+        for target in &exclusion.excluded {
+            excluded.extend(match *target {
+                Target::Role(role) if !resolved.roles.contains_key(&role) => {
+                    // The leader is the leader even if the command does not apply to it.
+                    let eligible: Eligible = if is_random(role) { self.eligible } else { |_, _| true };
+                    self.resolve_role(experiment, role, eligible)?
+                }
+                _ => resolved.nodes_of(target),
+            });
+        }
+        let (mut nodes, eligible) = (BTreeSet::new(), self.eligible);
+        for target in &exclusion.candidates {
+            if let Target::Role(role) = *target {
+                let is_candidate = |server| eligible(&experiment.cluster, server) && !excluded.contains(&server);
+                let servers = self.choose(experiment, role, is_candidate);
+                self.warn_if_incomplete(experiment, role, &servers)?;
+                nodes.extend(servers);
+            } else {
+                nodes.extend(resolved.nodes_of(target).into_iter().filter(|node| !excluded.contains(node)));
+            }
+        }
+        let nodes: Vec<_> = nodes.into_iter().collect();
+        report_nodes(experiment, &exclusion.to_string(), &nodes)?;
+        Ok(nodes)
+    }
+
+    /// Returns the servers of a role in ascending order, and remembers a random choice.
+    fn choose(&mut self, experiment: &Experiment, role: Role, eligible: impl Fn(NodeName) -> bool) -> Vec<NodeName> {
+        let mut servers = select(role, &self.order_for(experiment, role), experiment.cluster.leader(), eligible);
+        servers.sort_unstable();
+        if is_random(role) && !servers.is_empty() {
+            self.choices.push((role, servers.clone()));
+        }
+        servers
+    }
+
+    /// Returns the servers that can have a role, in the order in which they are chosen.
+    fn order_for(&self, experiment: &Experiment, role: Role) -> Vec<NodeName> {
+        let mut order = self.order.clone();
         if is_about_replicas(role) {
             order.retain(|server| experiment.settings.has_role(*server));
         }
@@ -102,21 +222,29 @@ fn resolve_for(
             // A dead or paused server follows nobody, so it is the last choice.
             order.sort_by_key(|server| !experiment.cluster.is_running(*server));
         }
-        let mut servers = select(role, &order, leader, |server| eligible(&experiment.cluster, server));
-        servers.sort_unstable();
-        let (word, wanted, found) = (role.word(), wanted_count(role, order.len()), servers.len());
-        if servers.is_empty() {
-            experiment.refuse(&no_server(role, leader))?;
-        } else {
-            experiment.cluster.record(ScriptEvent::RoleResolved { role: word, servers: &servers })?;
-            if found < wanted {
-                experiment.warn(&RunWarning::IncompleteRole(word, wanted, found))?;
-            }
-        }
-        resolved.roles.insert(role, servers);
+        order
     }
-    compare_choices(experiment, statement, &resolved, purpose)?;
-    Ok(resolved)
+
+    fn warn_if_incomplete(&self, experiment: &mut Experiment, role: Role, found: &[NodeName]) -> Result<(), RunError> {
+        let wanted = wanted_count(role, self.order_for(experiment, role).len());
+        if (1..wanted).contains(&found.len()) {
+            experiment.warn(&RunWarning::IncompleteRole(role.word(), wanted, found.len()))?;
+        }
+        Ok(())
+    }
+}
+
+fn lacks_leader(experiment: &Experiment, role: Role) -> bool {
+    role.needs_a_leader() && experiment.cluster.leader().is_none()
+}
+
+/// Shows the nodes of a role or an exclusion in the transcript. If there are none, the command is refused.
+fn report_nodes(experiment: &mut Experiment, selector: &str, nodes: &[NodeName]) -> Result<(), RunError> {
+    if nodes.is_empty() {
+        experiment.refuse(&RunWarning::EmptyRole(selector.to_owned()))
+    } else {
+        experiment.cluster.record(ScriptEvent::RoleResolved { role: selector, servers: nodes })
+    }
 }
 
 fn purpose_of(statement: &Statement) -> ChoicePurpose {
@@ -136,16 +264,12 @@ fn purpose_of(statement: &Statement) -> ChoicePurpose {
 fn compare_choices(
     experiment: &mut Experiment,
     statement: &Statement,
-    resolved: &ResolvedRoles,
+    choices: Vec<(Role, Vec<NodeName>)>,
     purpose: &ChoicePurpose,
 ) -> Result<(), RunError> {
-    let mut choices = Vec::new();
-    for (&role, servers) in &resolved.roles {
-        if is_random(role) && !servers.is_empty() {
-            let line = statement.place.line;
-            choices.push(RoleChoice { role, servers: servers.clone(), line, purpose: purpose.clone() });
-        }
-    }
+    let line = statement.place.line;
+    let with_origin = |(role, servers)| RoleChoice { role, servers, line, purpose: purpose.clone() };
+    let choices: Vec<_> = choices.into_iter().map(with_origin).collect();
     let message = choices.iter().find_map(|new| {
         let (old, how) = experiment.role_choices.contradiction(new, |server| condition_of(experiment, server))?;
         Some(experiment.settings.services.describe(|| describe_contradiction(old, new, how)))
@@ -176,7 +300,14 @@ fn describe_contradiction(old: &RoleChoice, new: &RoleChoice, how: Contradiction
             format!("{now}, and is not {before}; {remedy}{others}")
         }
         Contradiction::Overlap => {
-            format!("{now}, and overlaps {before}; roles of different lines are independent, so list the servers")
+            let remedy = match &old.purpose {
+                ChoicePurpose::Name(name) => format!("for the other servers, write `all except {name}`"),
+                _ => {
+                    let role = old.role.word();
+                    format!("write `let side = {role}` before the earlier line, and use `side` and `all except side`")
+                }
+            };
+            format!("{now}, and overlaps {before}; {remedy}")
         }
     }
 }
@@ -205,16 +336,6 @@ fn random_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
     let mut servers = experiment.servers();
     servers.sort_by_cached_key(|server| (draw.named(&server.to_string()).below(u64::MAX), *server));
     servers
-}
-
-/// Returns the warning that no server has a role.
-fn no_server(role: Role, leader: Option<NodeName>) -> RunWarning {
-    let word = role.word();
-    if role.needs_a_leader() && leader.is_none() {
-        RunWarning::RoleWithoutLeader(word)
-    } else {
-        RunWarning::EmptyRole(word)
-    }
 }
 
 /// Returns how many of `servers` servers a role needs at least.

@@ -1,6 +1,7 @@
 //! Executes the commands of a script, one after the other, on an [`Experiment`].
 
 mod activity;
+mod first_election;
 mod reruns;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,7 @@ use crate::experiment::final_gaps::{moved_file_gaps, report_final_gaps};
 use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
+use crate::experiment::run::first_election::await_first_election;
 use crate::experiment::service_check::{check_listed_services, check_roles, check_service};
 use crate::experiment::state::{
     DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, ServiceGoal, Settings, UnansweredOperations,
@@ -149,6 +151,8 @@ pub struct ScriptOutcome {
     /// Whether the run could differ under another [`Revision`] of the built-in protocols, and for no other reason.
     /// A run in real time can differ at random.
     pub depends_on_revision: bool,
+    /// Whether a role has waited for the first election, which it does under no earlier [`Revision`].
+    pub has_awaited_election: bool,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
     /// Whether the run has a failure that `master debug` can repeat, with a program under the supervisor.
@@ -428,6 +432,7 @@ impl Runner {
         if self.experiment.settings.leader_command.is_some() && statement.and_nested().any(needs_leader) {
             detect_leader(&mut self.experiment)?;
         }
+        await_first_election(&mut self.experiment, statement)?;
         execute(&mut self.experiment, statement)?;
         // In a fault period the next fault must be able to interrupt what a typed line has started.
         if !self.experiment.fault_periods.is_open {
@@ -598,6 +603,7 @@ impl Runner {
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
+            has_awaited_election: self.experiment.election_wait.has_waited,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,

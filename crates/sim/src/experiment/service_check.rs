@@ -78,7 +78,7 @@ pub(super) fn check_roles(
             return Some(error("role").help(format!("name the service after it has started: `{} of={name}`", one.canonical())));
         }
         if are_limited { return None; }
-        let what = match one.roles.iter().find(|role| is_about_replicas(**role)) {
+        let what = match one.roles().find(|role| is_about_replicas(*role)) {
             Some(role) => role.word().to_owned(),
             None if facts.divides_servers || facts.leader_use.is_some() && facts.service.is_none() => one.canonical(),
             None => return None,

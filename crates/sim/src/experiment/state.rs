@@ -45,7 +45,7 @@ pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workload
 
 use splitbrain_checker::history::Moment;
 use splitbrain_core::base::log_target::SCRIPT;
-use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -68,6 +68,7 @@ pub struct Experiment {
     /// The servers for which each name of the script stands.
     pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
     pub role_choices: RoleChoices,
+    pub election_wait: ElectionWait,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
@@ -95,6 +96,15 @@ pub struct Experiment {
     /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
     pub disks_intact_at: Moment,
     has_begun: bool,
+}
+
+/// Whether roles have waited for the first election.
+#[derive(Debug, Default)]
+pub struct ElectionWait {
+    /// Whether any command has waited.
+    pub has_waited: bool,
+    /// The time at which the last wait has ended without a leader, and its limit.
+    pub expired: Option<(Time, Span)>,
 }
 
 /// What has happened between `nemesis begin` and `nemesis end`.

@@ -162,7 +162,7 @@ impl ConsoleReader {
                 "remove the arrow to affect both directions; only scripts support one-way links",
             ));
         }
-        if !statement.roles.is_empty() {
+        if !statement.selectors.is_empty() {
             return Err(refuse_roles(statement));
         }
         let mut others = BTreeSet::new();
@@ -191,7 +191,7 @@ impl ConsoleReader {
 fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>, Box<Diagnostic>> {
     let server = |target: &Target| match target {
         Target::Node(reference) => Ok(reference.name),
-        Target::Role(_) | Target::Named(_) => Err(refuse_roles(statement)),
+        Target::Role(_) | Target::Named(_) | Target::Except(_) => Err(refuse_roles(statement)),
     };
     targets.iter().map(server).collect()
 }

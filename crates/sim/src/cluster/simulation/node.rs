@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 use splitbrain_core::base::{Incarnation, NodeName, Time};
 use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
+use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::disk::DiskSpace;
 use splitbrain_core::wire::{Digest, StateChange};
 use splitbrain_core::wording::{CommandFailure, NoEffect, UnreportedWrite};
@@ -58,6 +59,8 @@ pub(super) struct SimulatedNode {
     pub stop_signal: Option<Signal>,
     /// The console of the last program, which outlives it. `None` unless that program had a network.
     pub console: Option<NodeConsole>,
+    /// Whether the node is known to have led, in any incarnation.
+    pub has_led: bool,
     /// The kind and the time of the last death.
     pub last_death: Option<(Death, Time)>,
 }
@@ -167,10 +170,17 @@ impl SimulatedNode {
         self.is_alive() && self.pause.is_none()
     }
 
+    pub fn note_role(&mut self, role: ServerRole) {
+        self.status.role = Some(role);
+        self.has_led |= role == ServerRole::Leader;
+    }
+
     /// Records the changes that a step reports. A value that is absent has not changed.
     pub fn note_changes(&mut self, changes: &StateChange) {
         self.digest = changes.digest.or(self.digest);
-        self.status.role = changes.role.or(self.status.role);
+        if let Some(role) = changes.role {
+            self.note_role(role);
+        }
         self.status.term = changes.term.or(self.status.term);
         self.status.queued = changes.queued.or(self.status.queued);
     }

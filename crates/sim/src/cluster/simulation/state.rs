@@ -38,7 +38,7 @@ const BATCHING_WINDOW: Span = Span::milliseconds(1);
 pub struct SimulatedCluster {
     pub(crate) seed: u64,
     pub(crate) start_date: Date,
-    /// The rules that built-in servers follow.
+    /// The rules that built-in servers and the roles of the script follow.
     pub revision: Revision,
     /// Whether a server was started whose behaviour depends on `revision`.
     pub depends_on_revision: bool,
@@ -247,7 +247,13 @@ impl SimulatedCluster {
 
     /// Records the role of a server that does not report it, as far as the script has found it out.
     pub fn note_role(&mut self, name: NodeName, role: ServerRole) {
-        self.node(name).status.role = Some(role);
+        self.node(name).note_role(role);
+    }
+
+    /// Returns whether a server is known to have led at any time.
+    #[must_use]
+    pub fn has_led(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.has_led)
     }
 
     /// Returns the last reported role, term and queue of a server.

@@ -1,8 +1,8 @@
-//! Watches for the next message of a node, or for its next death. The command `when` sets them.
+//! Watches for the next message or the next death among some nodes. The command `when` sets them.
 //!
 //! A message triggers a watch when it is sent, even if the network loses it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{AwaitedMessage, packet_protocol};
@@ -16,6 +16,8 @@ pub struct WatchId(u64);
 pub struct Watches {
     /// The last id that was assigned.
     last: u64,
+    /// The watches that were not triggered yet. One for several nodes stays in the lists below until each has its event.
+    waiting: BTreeSet<WatchId>,
     /// The watches for messages, by the sender, the recipient if the script names one, and the type.
     messages: BTreeMap<(NodeName, Option<NodeName>), BTreeMap<String, Vec<WatchId>>>,
     /// The watches for deaths, by node.
@@ -27,7 +29,7 @@ pub struct Watches {
 impl Watches {
     /// Returns whether no watch waits for its event.
     pub fn is_empty(&self) -> bool {
-        self.deaths.is_empty() && self.messages.values().all(BTreeMap::is_empty)
+        self.waiting.is_empty()
     }
 
     /// Triggers the watches for a message that a node sends.
@@ -46,26 +48,46 @@ impl Watches {
         }
         // Watches for the same message are triggered in the order in which they were set.
         triggered.sort_unstable();
-        self.triggered.append(&mut triggered);
+        self.trigger(triggered);
     }
 
     /// Triggers the watches for the death of a node. Returns whether there were any.
     pub fn note_death(&mut self, node: NodeName) -> bool {
-        let watches = self.deaths.remove(&node);
-        let were_any = watches.is_some();
-        self.triggered.extend(watches.into_iter().flatten());
-        were_any
+        let watches = self.deaths.remove(&node).unwrap_or_default();
+        self.trigger(watches)
     }
 
-    /// Adds a watch for a message of a node, or for the death of the node if `message` is `None`.
-    pub fn add(&mut self, node: NodeName, message: Option<AwaitedMessage>) -> WatchId {
+    /// Triggers those of the watches that still wait. Returns whether there were any.
+    fn trigger(&mut self, mut watches: Vec<WatchId>) -> bool {
+        watches.retain(|watch| self.waiting.remove(watch));
+        self.triggered.extend(&watches);
+        !watches.is_empty()
+    }
+
+    /// Adds a watch for the first of these messages that any of the `senders` sends.
+    pub fn await_message(&mut self, senders: &[NodeName], messages: &[AwaitedMessage]) -> WatchId {
+        let id = self.new_watch();
+        for &sender in senders {
+            for AwaitedMessage { kind, to } in messages {
+                self.messages.entry((sender, *to)).or_default().entry(kind.clone()).or_default().push(id);
+            }
+        }
+        id
+    }
+
+    /// Adds a watch for the first death among `nodes`.
+    pub fn await_death(&mut self, nodes: &[NodeName]) -> WatchId {
+        let id = self.new_watch();
+        for &node in nodes {
+            self.deaths.entry(node).or_default().push(id);
+        }
+        id
+    }
+
+    fn new_watch(&mut self) -> WatchId {
         self.last += 1;
         let id = WatchId(self.last);
-        let watches = match message {
-            Some(AwaitedMessage { kind, to }) => self.messages.entry((node, to)).or_default().entry(kind).or_default(),
-            None => self.deaths.entry(node).or_default(),
-        };
-        watches.push(id);
+        self.waiting.insert(id);
         id
     }
 }

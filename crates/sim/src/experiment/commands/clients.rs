@@ -6,8 +6,9 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
 
-use crate::cluster::RunError;
+use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, Statement};
+use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -38,14 +39,16 @@ impl Command for JoinClient {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let Self { client, server } = *self;
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let client = self.client;
         if experiment.cluster.is_caller(client) {
             return experiment.refuse(&RunWarning::ClientIdInUse(client));
         }
         if !experiment.cluster.runs_program(client) {
             experiment.start(client)?;
         }
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
         let was_cut = experiment.cluster.switch.mend_both_ways(client, server);
         if !experiment.cluster.is_alive(server) {
@@ -62,12 +65,12 @@ impl Command for JoinClient {
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
-        Some(ConsoleRequest::Attach(self.server))
+        self.server.fixed_node().map(ConsoleRequest::Attach)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
-            needs: NodeNeeds { server: Some(self.server), ..NodeNeeds::NONE },
+            needs: NodeNeeds { server: self.server.fixed_node(), ..NodeNeeds::NONE },
             joins: Some(self.client),
             ..CommandFacts::default()
         }

@@ -1,19 +1,19 @@
 //! Commands for concurrency: `async`, `await`, `par`, `end` and `when`.
 
-use splitbrain_core::fault::AwaitedMessage;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::Completion;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, WhenCondition, arguments};
 
-use crate::cluster::RunError;
+use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::operations::{
     await_answer, await_next, operation_command, report_answer, submit, warn_of_error,
 };
 use crate::experiment::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::experiment::execution::{execute, run_triggered_commands, settle};
+use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::{BufferedOutput, Experiment, NamedOperation, StartedCommands};
 
 arguments! {
@@ -180,8 +180,10 @@ impl Command for When {
         CommandInfo {
             name: "when",
             summary: "Run COMMAND once, the next time a given event occurs.",
-            details: "With `sends`, the event occurs when node A sends a message of type TYPE to node B. B may be `*` \
-                      for any recipient. COMMAND runs as soon as A finishes its current step (the handling of one \
+            details: "With `sends`, the event occurs when node A sends a message of type TYPE to node B. With `to *`, \
+                      or without `to B`, any recipient counts. A and B may be lists, roles or names from `let`; the \
+                      first event of any of their nodes counts. Roles in the condition are resolved now, and those in \
+                      COMMAND when it runs. COMMAND runs as soon as A finishes its current step (the handling of one \
                       incoming message or timer). At that point, the message is still in flight, and no node has taken \
                       another step. With `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must \
                       not advance virtual time. Client operations do advance it, so to use one as COMMAND, start it \
@@ -199,12 +201,14 @@ impl Command for When {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::runs_program)?;
+        let (WhenCondition::Sends(targets, _) | WhenCondition::Dies(targets)) = &self.condition;
+        let nodes = roles.nodes_of_all(targets);
         let watch = match &self.condition {
-            WhenCondition::Sends(from, message) => {
-                let awaited = AwaitedMessage { kind: message.kind.clone(), to: message.recipient() };
-                experiment.cluster.watches.add(from.name, Some(awaited))
+            WhenCondition::Sends(_, message) => {
+                experiment.cluster.watches.await_message(&nodes, &roles.awaited_messages(message))
             }
-            WhenCondition::Dies(node) => experiment.cluster.watches.add(node.name, None),
+            WhenCondition::Dies(_) => experiment.cluster.watches.await_death(&nodes),
         };
         experiment.conditions.insert(watch, (self.condition.clone(), statement.clone()));
         Ok(())

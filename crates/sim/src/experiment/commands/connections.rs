@@ -3,10 +3,11 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
-use splitbrain_script::{CommandInfo, ConnectionEnd, arguments};
+use splitbrain_script::{CommandInfo, ConnectionEnd, Target, arguments};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
+use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 use crate::network::both_ways;
 
@@ -30,7 +31,7 @@ impl Command for BreakConnection {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let Self { a: one, b: other } = *self;
+        let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
         let was_open = !experiment.cluster.switch.is_cut_either_way(one, other);
         let fault_id = experiment.fault_id(statement);
@@ -73,8 +74,8 @@ impl Command for CreateConnection {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let Self { a: one, b: other } = *self;
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
         let was_cut = experiment.cluster.switch.mend_both_ways(one, other);
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
         // Under gossip a client cannot be joined to a dead server.
@@ -96,6 +97,21 @@ impl Command for CreateConnection {
             experiment.refuse(&RunWarning::AlreadyConnected(one, other))
         }
     }
+}
+
+/// Returns the two ends of a connection. If there are not two, the command is refused.
+fn resolve_ends(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    ends: [&Target; 2],
+) -> Result<Option<[NodeName; 2]>, RunError> {
+    let roles = resolve_roles(experiment, statement, |_, _| true)?;
+    let [Some(one), Some(other)] = ends.map(|end| roles.node_of(end)) else { return Ok(None) };
+    if one == other {
+        experiment.refuse(&RunWarning::NoSuchLink)?;
+        return Ok(None);
+    }
+    Ok(Some([one, other]))
 }
 
 /// Returns the client and the server among two nodes, if there is one of each.

@@ -3,17 +3,18 @@
 use std::cmp::Ordering;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
+use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::Death;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
-    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, SendingPoint, Servers, SourceSpan, Target, arguments,
+    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, SendingPoint, Servers, SourceSpan, Target,
+    WhenCondition, arguments,
 };
 
 use crate::cluster::{CrashAtCall, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, CommandFacts, ScriptedFault, Statement};
 use crate::experiment::execution::handle_node_exits;
-use crate::experiment::roles::resolve_targets;
+use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -25,6 +26,8 @@ arguments! {
 #[derive(Clone, Debug)]
 pub enum CrashOrder {
     At(CrashPoint),
+    /// The recipient of the message may be known only when the command runs.
+    AtMessage(SendingPoint),
     /// The crash happens at this call, which may come before the command.
     AtCall(CallNumber),
     /// The crash that was ordered does not happen.
@@ -35,19 +38,13 @@ impl Choices for CrashOrder {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
-        let at_message = |SendingPoint { message, is_sent }| {
-            Self::At(CrashPoint::AtMessage {
-                message: AwaitedMessage { to: message.recipient(), kind: message.kind },
-                is_sent,
-            })
-        };
         vec![
             Choice::with::<Actions>("after", "N", |actions| match actions {
                 Actions::Outputs(count) => Self::At(CrashPoint::AfterOutputs(count)),
                 Actions::Calls(count) => Self::At(CrashPoint::AfterCalls(count)),
             }),
             Choice::with::<CallNumber>("at", "N", Self::AtCall),
-            Choice::with::<SendingPoint>("when", "MESSAGE", at_message),
+            Choice::with::<SendingPoint>("when", "MESSAGE", Self::AtMessage),
             Choice::word("off", Self::Off),
         ]
     }
@@ -65,7 +62,8 @@ impl Command for Crash {
                       that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
                       output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
                       message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
-                      before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
+                      before it sends that message. B is one node; with `to *`, or without `to B`, any \
+                      recipient counts. The server may be repeated: `crash leader when leader sends append`. A crash with `after` or `when` is \
                       called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
                       after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
                       scheduled crash never happens. See `master help manual faults` for how outputs are counted. A program \
@@ -82,6 +80,7 @@ impl Command for Crash {
                 "process/a-crash-between-append-and-sync",
                 "process/a-crash-at-a-message-before-and-after-it",
                 "process/a-crash-that-is-called-off-does-not-happen",
+                "consensus/the-leader-crashes-during-replication",
             ],
             ..CommandInfo::default()
         }
@@ -92,7 +91,17 @@ impl Command for Crash {
         if let Some(CrashOrder::Off) = self.point {
             return call_off_crashes(experiment, statement, &self.servers);
         }
-        for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let scheduled = match &self.point {
+            Some(CrashOrder::At(point)) => Some(point.clone()),
+            Some(CrashOrder::AtMessage(SendingPoint { message, is_sent, .. })) => {
+                // A recipient that matches no server was reported.
+                let Some(message) = roles.awaited_messages(message).pop() else { return Ok(()) };
+                Some(CrashPoint::AtMessage { message, is_sent: *is_sent })
+            }
+            Some(CrashOrder::AtCall(_) | CrashOrder::Off) | None => None,
+        };
+        for server in roles.nodes_of_all(&self.servers) {
             let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
             let at_call = if is_at_call { experiment.cluster.take_crash_at_call(server) } else { None };
             if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
@@ -101,11 +110,11 @@ impl Command for Crash {
                 }
                 continue;
             }
-            if !matches!(self.point, Some(CrashOrder::At(_))) && !experiment.cluster.is_alive(server) {
+            if scheduled.is_none() && !experiment.cluster.is_alive(server) {
                 experiment.refuse(&RunWarning::AlreadyDead(server))?;
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
                 experiment.report_finding(&failure)?;
-            } else if let Some(CrashOrder::At(point)) = &self.point {
+            } else if let Some(point) = &scheduled {
                 let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
                 experiment.warn_of_unused(replaced)?;
             } else {
@@ -142,6 +151,14 @@ impl Command for Crash {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if let Some(CrashOrder::AtMessage(SendingPoint { from: Some(from), message, .. })) = &self.point
+            && *from != self.servers
+        {
+            let condition = WhenCondition::Sends(from.clone(), message.clone());
+            let servers: Vec<_> = self.servers.iter().map(Target::to_string).collect();
+            let error = Diagnostic::new("`crash … when` waits only for a message of the server that crashes", place);
+            return Some(error.help(format!("write `when {condition}: crash {}`", servers.join(","))));
+        }
         let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
         if !is_at_call || matches!(self.servers[..], [Target::Node(_)]) {
             return None;

@@ -119,12 +119,15 @@ impl Command for Expect {
             }
         }
         // `alive majority` reads as "some majority is alive", but would pass or fail by chance.
-        let is_drawn = |target: &&Target| matches!(target, Target::Role(Role::Majority | Role::Minority));
+        let is_side = |role: &Role| matches!(role, Role::Majority | Role::Minority);
         if is_about_each(&self.that.claim)
-            && let Some(role) = self.that.claim.targets().iter().find(is_drawn)
+            && let Some(role) = self.that.claim.targets().iter().flat_map(Target::roles).find(is_side)
         {
+            let role = role.word();
             let error = Diagnostic::new(format!("`{role}` would choose new servers at random for this check"), place);
-            return Some(error.help(format!("list the servers, or name them before the fault: `let side = {role}`")));
+            return Some(
+                error.help(format!("write `let side = {role}` before the fault, and use `side` or `all except side`")),
+            );
         }
         let Claim::Exec { command: (_, words), .. } = &self.that.claim else { return None };
         misspelt(words, place)

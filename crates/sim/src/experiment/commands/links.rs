@@ -153,11 +153,13 @@ impl Command for Connect {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let but = resolve_targets(experiment, statement, self.but.as_deref().unwrap_or_default(), |_, _| true)?;
-        warn_of_dead_server(experiment, self.server)?;
+        let roles = resolve_roles(experiment, statement, |_, _| true)?;
+        let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
+        let but = roles.nodes_of_all(self.but.as_deref().unwrap_or_default());
+        warn_of_dead_server(experiment, server)?;
         for other in experiment.servers() {
-            if other != self.server && !but.contains(&other) {
-                experiment.cluster.switch.mend_both_ways(self.server, other);
+            if other != server && !but.contains(&other) {
+                experiment.cluster.switch.mend_both_ways(server, other);
             }
         }
         Ok(())

@@ -6,6 +6,7 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
 use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
 use crate::cluster::RunError;
@@ -300,6 +301,7 @@ pub fn warn_of_error(
     };
     let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
     let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
+    let details = details.or_else(|| explain_cut_off(experiment, command.client, error.code));
     experiment.warn_with_details(&warning, &details.unwrap_or_default())
 }
 
@@ -313,9 +315,32 @@ fn hint_at_reconnection(
     if experiment.expects_failure() {
         return Ok(());
     }
+    // A script may print a timeout on purpose, so this is no warning.
+    if let Some(reason) = explain_cut_off(experiment, command.client, code)
+        && let Some((err, script)) = experiment.error_output()
+    {
+        err.line(format_args!("note: {script}:{}: {reason}", command.line))?;
+    }
     let Some(advice) = how_to_reconnect(experiment, command.client, code) else { return Ok(()) };
     let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
     experiment.report_gap(Gap::warning(GapKind::Other, text))
+}
+
+/// Explains a timeout of a client that is cut off from all servers that it may use. Under gossip that is usually one.
+fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
+    if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual {
+        return None;
+    }
+    let is_cut = |server: &NodeName| experiment.cluster.switch.is_cut_either_way(client, *server);
+    let own = experiment.servers_of(client);
+    let server = own.first().filter(|_| own.iter().all(is_cut))?;
+    let mut others = experiment.servers().into_iter();
+    let reachable = others.find(|other| !is_cut(other) && experiment.cluster.is_running(*other));
+    Some(experiment.settings.services.describe(|| {
+        let join =
+            reachable.map(|other| format!(", or move it with `joinClient {client} {other}`")).unwrap_or_default();
+        format!("{client} is cut off from its server {server}, and uses no other; keep them on one side{join}")
+    }))
 }
 
 /// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.

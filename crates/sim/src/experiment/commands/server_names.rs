@@ -22,11 +22,11 @@ impl Command for Let {
             summary: "Name servers for later commands: `let old = leader`.",
             details: "Roles such as `leader`, `follower` and `minority` are resolved now, among the live servers. NAME \
                       stands for the same servers until another `let` redefines it. It works wherever a role does, \
-                      as in `restart old`, and in `expect leader != old`, but not where one fixed node is needed, as \
-                      in `call` and the condition of `when`. If no server matches, the run is undecided \
+                      as in `restart old`, and in `expect leader != old`. `let rest = all except old` names the other \
+                      live servers. For a value such as a number, use `param`. If no server matches, the run is undecided \
                       (exit code 5).",
             example: "let victim = random",
-            scripts: &["expectations/a-name-keeps-the-former-leader"],
+            scripts: &["expectations/a-name-keeps-the-former-leader", "consensus/except-names-the-other-servers"],
             ..CommandInfo::default()
         }
     }

@@ -27,7 +27,7 @@ use crate::experiment::commands::workloads::access::{addressed_servers, has_lost
 use crate::experiment::commands::workloads::final_requests::run_to_end;
 use crate::experiment::commands::workloads::verdict::judge_workload;
 use crate::experiment::execution::advance_or_idle;
-use crate::experiment::roles::resolve_targets;
+use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::{CheckOutcome, Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
 
 /// The duration of a workload, unless the script sets another.
@@ -434,11 +434,13 @@ impl Command for CallServer {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        if let Some(failure) = obstacle(&experiment.cluster, &[self.server]) {
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
+        if let Some(failure) = obstacle(&experiment.cluster, &[server]) {
             return experiment.report_finding(&failure);
         }
         experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
-        match ask(experiment, self.server, &self.body)? {
+        match ask(experiment, server, &self.body)? {
             Some(mut answer) => {
                 if answer["type"] == "error" {
                     experiment.note_failure();
@@ -459,7 +461,7 @@ impl Command for CallServer {
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
-            needs: NodeNeeds { requests: RequestKinds::KeyValue, server: Some(self.server), ..NodeNeeds::NONE },
+            needs: NodeNeeds { requests: RequestKinds::KeyValue, server: self.server.fixed_node(), ..NodeNeeds::NONE },
             ..CommandFacts::default()
         }
     }

@@ -252,8 +252,17 @@ impl Experiment {
 
     /// Warns that the current command is not executed. If it must fail, this counts as its failure instead.
     pub fn refuse(&mut self, warning: &RunWarning) -> Result<(), RunError> {
+        self.refuse_with_details(warning, "")
+    }
+
+    /// [Refuses](Self::refuse) the current command. Transcripts omit `details`.
+    pub fn refuse_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
         self.note_failure();
-        if self.expects_failure() { self.fail_as_expected(|| warning.frozen()) } else { self.warn(warning) }
+        if self.expects_failure() {
+            self.fail_as_expected(|| warning.frozen())
+        } else {
+            self.warn_with_details(warning, details)
+        }
     }
 
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
