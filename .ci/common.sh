@@ -167,13 +167,13 @@ readme_output_of() {
   awk -v command="\$ $1" '/^(\$ |```)/ { inside = ($0 == command); next } inside' "$checkout/README.md" | grep .
 }
 
-# check_installation DIRECTORY: checks that the programs in a directory start, and run the first script of the README.
+# check_installation DIRECTORY: checks that the programs in a directory start, and run the YAML script of the README.
 check_installation() {
   local program expected
   for program in master server client; do
     "$1/$program" --version
   done
-  expected=$(readme_output_of 'cargo run -- < scripts/failover.yaml')
+  expected=$(readme_output_of 'master < scripts/failover.yaml')
   readme_output_of 'cat scripts/failover.yaml' | "$1/master" | diff -u <(echo "$expected") -
 }
 

@@ -109,3 +109,13 @@ fn the_tutorial_finds_two_bugs_and_fixes_them() {
     use_save(PAGE.block("python", "os.rename"));
     assert_prints(directory, PAGE.block("console", "--torn"), 0);
 }
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_sweep_finds_the_early_rename() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("a.txt"), include_str!("../../examples/disks/early-rename.txt")).unwrap();
+    let text = golden(&run(directory.path(), &["crashes", "a.txt"], ""));
+    assert!(text.starts_with("exit code: 1") && text.contains("1 crash point of s1 before `sync .`"), "{text}");
+}
