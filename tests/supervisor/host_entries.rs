@@ -158,12 +158,14 @@ for to in $2 /tmp /run; do
     echo changed > $copy/top; rm $copy/a/b/c/d/e/deep
   done
 done
-mv $1 /run/own-m; echo changed > /run/own-m/top
+mkdir /tmp/own-d; cp -r $1 /tmp/own-d; cp -r $1 /tmp/own-d
+cp -r $2/own-r /tmp/own-c; echo again > /tmp/own-c/top; grep -q changed $2/own-r/top
+mv $1 $2/own-m; echo changed > $2/own-m/top
 ";
 
 #[needs(tar, namespaces, tun)]
 #[test]
-fn in_real_time_a_copied_link_becomes_a_copy() {
+fn in_real_time_a_copied_link_leads_to_a_copy() {
     let entries = Entries::new("/tmp");
     let original = entries.on_host(DESCRIBE);
     let file = "cp -a $1.file /tmp/own-f; echo changed > /tmp/own-f";
@@ -180,9 +182,19 @@ fn in_real_time_a_link_that_a_program_asks_for_stays_a_link() {
     assert_eq!(entries.on_host("cat $1/top"), "1\n2\n");
 }
 
+#[needs(namespaces, tun)]
+#[test]
+fn in_real_time_a_command_creates_links_while_the_node_is_paused() {
+    let directory = tempfile::tempdir().unwrap();
+    let script =
+        "run \"sleep 1000\" network=ip\ncluster servers=1\npause s1\nexec s1 \"ln -s a {data}/b\"\nresume s1\n";
+    let output = Run::begin(master_in(directory.path()).args(["--time", "wall"]), script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+}
+
 #[needs(cc, tar, ptrace)]
 #[test]
-fn a_copied_link_in_the_copy_of_the_project_becomes_a_copy() {
+fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
     let project = tempfile::tempdir().unwrap();
     let in_project = |lines: &str| {
         let mut shell = Command::new("sh");

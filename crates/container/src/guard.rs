@@ -16,7 +16,7 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{ExitCode, ExitStatus, exit};
 
-use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::sys::signal::{SigSet, Signal, kill, killpg};
 use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
@@ -128,7 +128,7 @@ pub(super) fn run_guarded(
     SigSet::empty().thread_set_mask()?;
     follow(master, END)?;
     let group = start()?;
-    let watched = watch(Pid::from_raw(config.master_thread), group, &mut signals);
+    let watched = watch(config, group, &mut signals);
     // The program is not reaped yet, so this pid still names its process group and no other.
     platform().kill_group(group, &config.mark);
     let status = exit_status(group);
@@ -166,11 +166,12 @@ pub fn not_started(program: &str, error: &io::Error) -> io::Error {
 
 /// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard
 /// has to end.
-fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
+fn watch(config: &GuardConfig, group: Pid, signals: &mut Signals) -> WatchEnd {
+    let thread = Pid::from_raw(config.master_thread);
     for signal in signals.forever() {
         match signal {
             // Errors of `killpg` are ignored in all arms: the program may have ended already, which SIGCHLD reports.
-            signal if signal == PAUSE as i32 => drop(killpg(group, Signal::SIGSTOP)),
+            signal if signal == PAUSE as i32 => pause(config, group),
             SIGCONT => drop(killpg(group, Signal::SIGCONT)),
             signal if signal == JOIN_PROCESSOR as i32 => platform().set_cpus(group, &platform().cpus_of(thread)),
             signal if signal == SAVE_STACKS as i32 => drop(killpg(group, SAVE_STACKS)),
@@ -186,6 +187,15 @@ fn watch(thread: Pid, group: Pid, signals: &mut Signals) -> WatchEnd {
         }
     }
     WatchEnd::End
+}
+
+/// Stops the program. An error means that it has ended already.
+fn pause(config: &GuardConfig, group: Pid) {
+    let _ = killpg(group, Signal::SIGSTOP);
+    // The first process of a node's namespaces leads the group. Commands need it while the program is paused.
+    if config.namespaces.as_ref().is_some_and(|namespaces| namespaces.device.is_some()) {
+        let _ = kill(group, Signal::SIGCONT);
+    }
 }
 
 /// Ends this process by the signal that killed the program, or returns the program's exit code.

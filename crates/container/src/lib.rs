@@ -8,7 +8,7 @@
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
-//! - `linked_originals.rs` has the user's files that a node reaches through links, and makes real copies of them.
+//! - `linked_originals.rs` has the user's files that a node reaches through links, and makes private copies of them.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
@@ -42,7 +42,7 @@ pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
 pub use emulated_mounts::EmulatedMounts;
 pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started};
-pub use linked_originals::{copy_original, is_linked_in_project};
+pub use linked_originals::{PrivateCopies, is_linked_in_project};
 #[cfg(target_os = "linux")]
 pub use linux::*;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};

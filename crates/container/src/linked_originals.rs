@@ -1,14 +1,15 @@
 //! The user's files for which a node gets a symbolic link, and what happens when a program copies such a link.
 //!
 //! `cp -r`, `tar` and `mv` copy a link as a link. The program would then write to its supposed copy, and change the
-//! user's original. So a node that creates a second link of this kind gets a real copy in its place.
+//! user's original. So a second link of this kind leads to a private copy of the original. It stays a link, because
+//! `cp` would refuse to copy the first link over a directory, as it must when a restarted server repeats its setup.
 //!
-//! Deliberately missing: a limit on the size of that copy. The program has asked for it.
+//! Deliberately missing: a limit on the size of that copy, and its removal before the end of the run.
 
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A larger executable file is linked.
 const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
@@ -29,50 +30,86 @@ pub fn is_linked_in_project(path: &Path, file: &Metadata) -> bool {
         || MARKERS.iter().any(|marker| path.join(marker).exists())
 }
 
-/// Copies a file or tree as `cp -r` does, but without sockets, FIFOs and devices. Calls `on_created` with each new
-/// entry, in an order that is the same on every host.
-///
-/// # Errors
-/// `to` exists, or a file cannot be read or written.
-pub fn copy_original(from: &Path, to: &Path, on_created: &mut dyn FnMut(&Path)) -> io::Result<()> {
-    TreeCopy { root: None, on_created }.entry(from, to)
+/// The directory in which a node keeps its private copies, each in a numbered subdirectory.
+pub struct PrivateCopies(PathBuf);
+
+impl PrivateCopies {
+    /// Returns the one inside a directory that belongs to the node.
+    #[must_use]
+    pub fn inside(directory: &Path) -> Self {
+        Self(directory.join(".splitbrain-copies"))
+    }
+
+    /// Returns whether a path is that of a copy. A second link to it needs a copy of its own too.
+    #[must_use]
+    pub fn contains(&self, path: &Path) -> bool {
+        path.strip_prefix(&self.0).is_ok_and(|inside| inside.iter().count() == 2)
+    }
+
+    /// Copies a file or tree with its modes and times, and returns the path of the copy. Calls `on_created` with each
+    /// new entry. Sockets, FIFOs, devices and unreadable entries are left out.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn add(&self, original: &Path, on_created: &mut dyn FnMut(&Path)) -> io::Result<PathBuf> {
+        if fs::create_dir(&self.0).is_ok() {
+            fs::set_permissions(&self.0, Permissions::from_mode(0o755))?;
+            on_created(&self.0);
+        }
+        let directory = self.create_numbered_directory()?;
+        on_created(&directory);
+        let copy = directory.join(original.file_name().unwrap_or_default());
+        let copies = self.0.metadata()?;
+        TreeCopy { excluded: (copies.dev(), copies.ino()), on_created }.entry(original, &copy)?;
+        Ok(copy)
+    }
+
+    fn create_numbered_directory(&self) -> io::Result<PathBuf> {
+        let mut number = 1;
+        loop {
+            let directory = self.0.join(number.to_string());
+            match fs::create_dir(&directory) {
+                Ok(()) => return fs::set_permissions(&directory, Permissions::from_mode(0o755)).map(|()| directory),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                Err(error) => return Err(error),
+            }
+        }
+    }
 }
 
 struct TreeCopy<'a> {
-    /// The device and inode of the new tree, which may be inside the original.
-    root: Option<(u64, u64)>,
+    /// The device and inode of the directory of copies, which may be inside the original.
+    excluded: (u64, u64),
     on_created: &'a mut dyn FnMut(&Path),
 }
 
 impl TreeCopy<'_> {
     fn entry(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        let file = from.symlink_metadata()?;
+        let Ok(file) = from.symlink_metadata() else { return Ok(()) };
         if file.is_symlink() {
             symlink(fs::read_link(from)?, to)?;
             (self.on_created)(to);
-        } else if file.is_file() {
-            let mut source = File::open(from)?;
+            return Ok(());
+        }
+        let copy = if file.is_file() {
+            let Ok(mut source) = File::open(from) else { return Ok(()) };
             let mut copy = File::create_new(to)?;
-            (self.on_created)(to);
             io::copy(&mut source, &mut copy)?;
-            copy.set_permissions(file.permissions())?;
-        } else if file.is_dir() && self.root != Some((file.dev(), file.ino())) {
-            self.directory(from, to)?;
-            fs::set_permissions(to, file.permissions())?;
-        }
-        Ok(())
-    }
-
-    fn directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut names = fs::read_dir(from)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-        names.sort_unstable();
-        fs::create_dir(to)?;
+            copy
+        } else if file.is_dir() && self.excluded != (file.dev(), file.ino()) {
+            let Ok(entries) = fs::read_dir(from) else { return Ok(()) };
+            fs::create_dir(to)?;
+            for entry in entries {
+                let name = entry?.file_name();
+                self.entry(&from.join(&name), &to.join(&name))?;
+            }
+            File::open(to)?
+        } else {
+            return Ok(());
+        };
+        copy.set_modified(file.modified()?)?;
+        copy.set_permissions(file.permissions())?;
         (self.on_created)(to);
-        let created = to.symlink_metadata()?;
-        self.root.get_or_insert((created.dev(), created.ino()));
-        for name in names {
-            self.entry(&from.join(&name), &to.join(&name))?;
-        }
         Ok(())
     }
 }
@@ -82,14 +119,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_inside_its_original_ends() {
+    fn a_copy_inside_its_original_ends_and_keeps_the_times() {
         let directory = tempfile::tempdir().unwrap();
         let original = directory.path();
-        fs::create_dir(original.join("inner")).unwrap();
-        fs::write(original.join("file"), "text").unwrap();
-        let copy = original.join("inner/copy");
-        let mut created = Vec::new();
-        copy_original(original, &copy, &mut |path| created.push(path.to_owned())).unwrap();
-        assert_eq!(created, [copy.clone(), copy.join("file"), copy.join("inner")]);
+        let file = File::create(original.join("file")).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+        let copies = PrivateCopies::inside(original);
+        let copy = copies.add(original, &mut |_| ()).unwrap();
+        assert!(copies.contains(&copy));
+        assert_eq!(fs::read_dir(&copy).unwrap().count(), 1);
+        assert_eq!(copy.join("file").metadata().unwrap().mtime(), 0);
+        assert_ne!(copies.add(original, &mut |_| ()).unwrap(), copy);
     }
 }

@@ -7,7 +7,7 @@
 //! sockets.
 //!
 //! A link costs one syscall, and removing it cannot harm the original, which is not true of a mount. A supervisor shows
-//! the originals in place of the links. Without one, a program that copies a link gets a
+//! the originals in place of the links. Without one, a program that copies a link gets a link to a
 //! [copy of the original](crate::linked_originals).
 //!
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run

@@ -1,4 +1,4 @@
-//! Gives a node in real time a [real copy](crate::linked_originals) when it copies the link to an entry of the host.
+//! Gives a node in real time a [private copy](crate::linked_originals) when it copies the link to an entry of the host.
 //!
 //! No supervisor sees the syscalls of such a node. So a seccomp filter stops `symlink`, and threads of the node's first
 //! process decide each call. The program and each command have their own filter, and send its listener to that process.
@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::os::fd::AsFd as _;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStringExt as _;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, lchown};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, lchown, symlink};
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::{io, thread};
@@ -23,10 +23,10 @@ use splitbrain_sys::arch::SYS_symlink;
 use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
 use crate::descriptors::{receive_descriptors, send_descriptors};
-use crate::linked_originals::copy_original;
+use crate::linked_originals::PrivateCopies;
 use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::private_folders::original_of_relative_link;
+use crate::private_folders::{host_directory_of, original_of_relative_link};
 
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-links";
@@ -92,7 +92,7 @@ fn serve(connection: &UnixStream) -> io::Result<()> {
 fn decide(syscall: &StoppedSyscall) -> SyscallReply {
     let process = PathBuf::from(format!("/proc/{}", syscall.tid));
     let Some((original, link)) = copied_link(syscall, &process) else { return SyscallReply::Execute };
-    match copy_for(&process, &original, &link) {
+    match link_to_copy(&process, &original, &link) {
         Ok(()) => SyscallReply::Succeed,
         Err(error) => SyscallReply::Fail(error.raw_os_error().unwrap_or(libc::EIO)),
     }
@@ -101,7 +101,8 @@ fn decide(syscall: &StoppedSyscall) -> SyscallReply {
 /// Returns the original and the path of the new link, if a syscall copies a link to an entry of the host.
 fn copied_link(syscall: &StoppedSyscall, process: &Path) -> Option<(PathBuf, PathBuf)> {
     let memory = File::open(process.join("mem")).ok()?;
-    let original = original_of_relative_link(&read_path(&memory, syscall.args[0])?)?;
+    let target = read_path(&memory, syscall.args[0])?;
+    let original = if private_copies().contains(&target) { target } else { original_of_relative_link(&target)? };
     let has_directory = syscall.number == libc::SYS_symlinkat;
     let directory = if has_directory { syscall.args[1] as i32 } else { libc::AT_FDCWD };
     let path = read_path(&memory, syscall.args[if has_directory { 2 } else { 1 }])?;
@@ -122,11 +123,24 @@ fn read_path(memory: &File, address: u64) -> Option<PathBuf> {
     Some(OsString::from_vec(bytes).into())
 }
 
-/// Makes a copy that belongs to the user of a process.
-fn copy_for(process: &Path, original: &Path, copy: &Path) -> io::Result<()> {
+/// Returns the node's copies. They are in its `/tmp`, which survives a restart, unless it shares all of that with the host.
+fn private_copies() -> PrivateCopies {
+    let tmp = Path::new("/tmp");
+    PrivateCopies::inside(if host_directory_of(tmp).exists() { tmp } else { Path::new("/dev/shm") })
+}
+
+/// Creates a link to a new copy of the original. Both belong to the user of a process.
+fn link_to_copy(process: &Path, original: &Path, link: &Path) -> io::Result<()> {
+    // `cp` tries the name before it removes an older link.
+    if link.symlink_metadata().is_ok() {
+        return Err(io::Error::from_raw_os_error(libc::EEXIST));
+    }
     let owner = fs::metadata(process)?;
-    copy_original(original, copy, &mut |path| {
+    let mut give_to_owner = |path: &Path| {
         // Only root's programs can have switched to another user.
         let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
-    })
+    };
+    symlink(private_copies().add(original, &mut give_to_owner)?, link)?;
+    give_to_owner(link);
+    Ok(())
 }

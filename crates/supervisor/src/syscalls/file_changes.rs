@@ -33,16 +33,10 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
-        let mut copies = Vec::new();
-        let copied = supervisor.replace_copied_link(&path.for_supervisor, &mut copies);
-        if copied.is_ok() || !copies.is_empty() {
-            supervisor.finish_change(change);
-            supervisor.note_new_entry(&path);
-        }
-        for entry in copies.iter().skip(1) {
-            supervisor.note_copied_entry(entry);
-        }
-        copied.map(|()| result).map_err(errno_of)
+        supervisor.finish_change(change);
+        supervisor.note_new_entry(&path);
+        supervisor.redirect_created_link(&path.for_supervisor).map_err(errno_of)?;
+        Ok(result)
     })
 }
 
@@ -122,6 +116,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         }
         supervisor.note_directories_changed(&parents);
         supervisor.note_outside_name(&new.for_supervisor);
+        supervisor.redirect_renamed_link(&new.for_supervisor).map_err(errno_of)?;
         Ok(result)
     })
 }
