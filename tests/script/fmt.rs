@@ -4,12 +4,15 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 use splitbrain_sim::experiment::{Script, TABLE, listed_protocols};
 
+use crate::golden::folder::{Folder, Said};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
+use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 
 fn read(name: &str, text: &str) -> Script {
@@ -61,8 +64,11 @@ fn yaml_becomes_lines() {
 
 #[test]
 fn without_a_form_a_script_keeps_its_own() {
-    assert_eq!(formatted(&["fmt"], "cluster( servers=2 )\nkill  s1\n"), "cluster servers=2\nkill s1\n");
-    assert_eq!(formatted(&["fmt"], "steps: [joinServer: 0]\n"), "steps:\n  - joinServer: 0\n");
+    assert_eq!(formatted(&["fmt"], "cluster(servers=2)\nkill  s1\n"), "cluster(servers=2)\nkill s1\n");
+    for arguments in [&["fmt"][..], &["fmt", "--to", "yaml"]] {
+        assert_eq!(formatted(arguments, "steps:  [joinServer: 0]\n"), "steps: [joinServer: 0]\n");
+    }
+    assert_eq!(formatted(&["fmt", "--to", "yaml"], "{\"steps\": [\"heal\"]}"), "steps:\n  - heal\n");
 }
 
 #[test]
@@ -82,7 +88,7 @@ fn a_script_is_written_in_place() {
     for _ in 0..2 {
         let output = run(&["fmt", "--write", "a.txt"]);
         assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(0), b"".as_slice()), "{}", golden(&output));
-        assert_eq!(fs::read_to_string(&path).unwrap(), "joinServer 0 # why\n");
+        assert_eq!(fs::read_to_string(&path).unwrap(), "joinServer( 0 ) // why\n");
     }
     assert_eq!(run(&["fmt", "--write"]).status.code(), Some(2));
     // The shell empties the file before `master` can read it.
@@ -91,6 +97,101 @@ fn a_script_is_written_in_place() {
     assert_eq!(output.status.code(), Some(2));
     let said = golden(&output);
     assert!(said.contains("use `master fmt --write a.txt` to format a file in place"), "{said}");
+}
+
+fn fmt(folder: &Folder, line: &str) -> Said {
+    folder.said(&Run::begin(master_in(folder.path()).arg("fmt").args(line.split(' ')), "").end())
+}
+
+#[test]
+fn the_scripts_of_the_repository_and_of_the_readme_are_formatted() {
+    let output = Run::start_in(env!("CARGO_MANIFEST_DIR").as_ref(), &["fmt", "--check", "scripts"], "").end();
+    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
+    let sessions = Page(include_str!("../../README.md")).blocks("console");
+    let shown = sessions.iter().flat_map(|session| session.split("$ ")).filter_map(|part| part.strip_prefix("cat "));
+    let scripts: Vec<_> = shown.filter_map(|part| part.split_once('\n')).collect();
+    assert!(!scripts.is_empty());
+    for (name, script) in scripts {
+        assert_eq!(formatted(&["fmt"], script), script, "{name}");
+    }
+}
+
+#[test]
+fn a_directory_stands_for_its_scripts() {
+    let untidy = "wait  1s\n";
+    let folder =
+        Folder::with(&[("a.txt", untidy), ("b/c.yaml", "steps:  [heal]"), ("d.py", untidy), (".e.txt", untidy)]);
+    folder.write("snapshots/a/transcript.txt", "0.000000 wait 1s\n");
+    let said = fmt(&folder, "--check scripts");
+    assert_eq!((said.code, said.out.as_str()), (1, "not formatted: scripts/a.txt\nnot formatted: scripts/b/c.yaml\n"));
+    for (line, code) in [("scripts", 2), ("--check .", 1), ("--write scripts", 0), ("--check .", 0)] {
+        assert_eq!(fmt(&folder, line).code, code, "{line}");
+    }
+    assert_eq!(["a.txt", "d.py"].map(|name| folder.read(&format!("scripts/{name}"))), ["wait 1s\n", untidy]);
+}
+
+#[test]
+fn a_check_of_nothing_does_not_pass() {
+    let folder = Folder::with(&[("notes.md", "")]);
+    for (line, error) in [("--check", "is empty"), ("--check -", "is empty"), ("--check scripts", "no scripts found")] {
+        let said = fmt(&folder, line);
+        assert!(said.code == 2 && said.err.contains(error), "{line}: {said:?}");
+    }
+    assert_eq!(formatted(&["fmt", "--check"], "wait 1s\n"), "");
+}
+
+#[test]
+fn an_included_file_is_formatted_with_its_script() {
+    let script = "param v = 3\ncluster servers=1 clients=1\ninclude part.txt\n";
+    let folder = Folder::with(&[("a.txt", script), ("part.txt", "  c1: put k $v\nget  c1 k\n")]);
+    let said = fmt(&folder, "--write scripts/part.txt");
+    assert!(said.code == 2 && said.err.contains("name the including script too"), "{said:?}");
+    // Earlier releases passed this command.
+    let said = fmt(&folder, "--check scripts/a.txt scripts/part.txt");
+    assert!(said.code == 0 && said.err.contains("part.txt is not formatted"), "{said:?}");
+    assert_eq!(["--check scripts", "--write scripts"].map(|line| fmt(&folder, line).code), [1, 0]);
+    assert_eq!(folder.read("scripts/part.txt"), "c1: put k $v\nget c1 k\n");
+}
+
+#[test]
+fn a_result_with_another_meaning_is_not_written() {
+    // With its indentation, the line would exceed the limit.
+    let long = format!("repeat 2\nheal #{}\nend\n", "x".repeat(limits::SCRIPT_LINE_BYTES - "heal #".len()));
+    let included = format!("kill s1\n{long}");
+    let folder = Folder::with(&[("a.txt", &long), ("b.txt", "joinServer 1\ninclude c.txt\n"), ("c.txt", &included)]);
+    let said = fmt(&folder, "--write scripts");
+    assert_eq!(said.code, 2);
+    for (file, script) in [("a", "a"), ("c", "b")] {
+        let error =
+            format!("{file}.txt is left as it is, because the result would change the meaning of scripts/{script}");
+        assert!(said.err.contains(&error), "{}", said.err);
+    }
+    assert!(folder.read("scripts/a.txt") == long && folder.read("scripts/c.txt") == included);
+}
+
+#[test]
+fn a_conversion_that_would_lose_something_is_refused() {
+    for (name, text, to, error) in [
+        ("a.yaml", "steps: [heal]\n", "lines", "`master fmt --to lines scripts/a.yaml > scripts/a.txt`"),
+        ("a.json", "{\"steps\": [\"heal\"]}\n", "lines", "would still read it as yaml"),
+        ("a.txt", "steps: [exit, heal]\n", "lines", "losing this step"),
+        ("a.txt", "cluster servers=1 clients=1\nc1: put k $v\n", "yaml", "what `$` means"),
+        ("a.txt", "cluster: {servers: 1, clients: 1}\nsteps:\n- c1: put k $v\n", "lines", "what `$` means"),
+    ] {
+        let folder = Folder::with(&[(name, text)]);
+        let said = fmt(&folder, &format!("--write --to {to} scripts/{name}"));
+        assert!(said.code == 2 && said.err.contains(error), "{text}: {said:?}");
+        assert_eq!(folder.read(&format!("scripts/{name}")), text);
+    }
+}
+
+#[test]
+fn a_conversion_keeps_the_text_of_comments() {
+    let lines = "#### Section\n#   indented\n#tight\ncluster servers=1 clients=1\nput c1 home $HOME #  why\n";
+    let folder = Folder::with(&[("a.txt", lines)]);
+    assert_eq!(fmt(&folder, "--write --to yaml scripts/a.txt").code, 0);
+    assert!(folder.read("scripts/a.txt").contains("steps:"));
+    assert_eq!(fmt(&folder, "--to lines scripts/a.txt").out, lines);
 }
 
 #[test]

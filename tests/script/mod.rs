@@ -6,6 +6,7 @@ mod directives;
 mod fmt;
 mod guesses;
 mod inputs;
+mod layout;
 mod piped_scripts;
 mod unreplaced_names;
 mod written_out;

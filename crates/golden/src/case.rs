@@ -176,6 +176,16 @@ impl ScriptCases {
         self.combinations.iter().all(|combination| combination.protocols.is_some())
     }
 
+    /// Returns whether the file is meant as a script: it has valid commands or golden files, or it starts servers. The
+    /// last keeps a new test with a typo from being taken for another kind of file.
+    pub(super) fn is_meant_as_script(&self) -> bool {
+        const STARTS: [&str; 4] = ["cluster ", "cluster:", "cluster(", "joinServer"];
+        let starts_servers = |line: &str| STARTS.iter().any(|start| line.starts_with(start));
+        (self.is_sound() && has_command(&self.base, |_| true))
+            || self.has_golden()
+            || source(&self.base).is_some_and(|source| source.text().lines().any(starts_servers))
+    }
+
     /// Returns whether a transcript was accepted for one of the script's cases.
     pub(super) fn has_golden(&self) -> bool {
         self.goldens().iter().any(|golden| golden.join(TRANSCRIPT).is_file())

@@ -1,9 +1,9 @@
 //! Finds all scripts, and selects the cases to run.
 //!
-//! Every file with the extension of a script is a script, except hidden files. A file with another extension that
-//! `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the command line or has a golden file.
-//! Otherwise it is reported as left out. Cases are in the byte order of the scripts' paths. A link to a directory is
-//! followed, unless the link is somewhere in that directory.
+//! Every file with the extension of a script is a script, except hidden files and those that an ignore file lists.
+//! A file with another extension that `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the
+//! command line or has a golden file. Otherwise it is reported as left out. Cases are in the byte order of the scripts'
+//! paths. A link to a directory is followed, unless the link is somewhere in that directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::ffi::OsStrExt as _;
@@ -15,9 +15,10 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
-use crate::case::{Case, ScriptCases, is_script, may_be_script};
+use crate::case::{Case, SCRIPTS, SNAPSHOTS, ScriptCases, is_script, may_be_script};
 use crate::difference::visible;
 use crate::folder::entries;
+use crate::ignore_file::IgnoredPaths;
 use crate::matrix::narrow;
 use crate::outside::{is_golden_directory, outside_case};
 use crate::skipping::SkipComment;
@@ -258,6 +259,36 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
     Ok(())
 }
 
+/// Returns the files below a directory that have the extension of a script, without the golden files of any project.
+///
+/// # Errors
+/// A directory or an ignore file cannot be read.
+pub fn scripts_below(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
+    let has_golden_files = |path: &Path| path.ends_with(SNAPSHOTS) && path.with_file_name(SCRIPTS).is_dir();
+    let found = all_scripts(directory, Path::new(SNAPSHOTS))?;
+    let paths = found.into_iter().map(|script| directory.join(script));
+    Ok(paths.filter(|path| is_script(path) && !path.ancestors().any(has_golden_files)).collect())
+}
+
+/// Returns the files that `master test` would run, although they are not meant as scripts. The paths are relative to
+/// `scripts`.
+///
+/// # Errors
+/// A directory or an ignore file cannot be read.
+pub fn foreign_files(scripts: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
+    let mut files = all_scripts(scripts, snapshots)?;
+    files.retain(|file| is_script(file));
+    let mut included = BTreeSet::new();
+    files.retain(|file| {
+        let cases = ScriptCases::of(Case::new(scripts, snapshots, file));
+        let is_foreign = !cases.is_meant_as_script();
+        included.extend(cases.included);
+        is_foreign
+    });
+    files.retain(|file| !fs::canonicalize(scripts.join(file)).is_ok_and(|path| included.contains(&path)));
+    Ok(files)
+}
+
 /// Returns all scripts below a directory as relative paths in byte order. The directory of golden files is left out.
 fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
     if !folder.exists() {
@@ -289,11 +320,12 @@ fn collect_scripts(
     if excluded.contains(&real) {
         return Ok(());
     }
+    let ignored = IgnoredPaths::in_directory(&real)?;
     excluded.push(real);
     for entry in entries(&path)? {
         let name = entry.file_name().unwrap_or_default();
         let relative = folder.join(name);
-        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) {
+        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) || ignored.contains(name) {
             continue;
         }
         if entry.is_dir() {

@@ -44,7 +44,8 @@ impl Notation {
 
     /// Detects the notation of a file. Files whose names end in `.yaml`, `.yml` or `.json` are YAML; for all others the
     /// text decides.
-    pub(super) fn of_file(name: &str, text: &str) -> Self {
+    #[must_use]
+    pub fn of_file(name: &str, text: &str) -> Self {
         if [".yaml", ".yml", ".json"].iter().any(|ending| name.ends_with(ending)) { Self::Yaml } else { Self::of(text) }
     }
 

@@ -232,7 +232,7 @@ impl<A> LineParser<A> {
                 Some(remark.map(Box::from))
             } else if self.ended() {
                 // Lines after the end of the script are kept as comments, so that the formatter can write them again.
-                Some(Some(without_control_characters(line.text.trim()).into()))
+                Some(Some(as_comment(line.text)))
             } else {
                 self.comment = None;
                 if let Some(statement) = self.read_line(line) {
@@ -602,13 +602,18 @@ pub(super) fn remark(line: &str) -> Option<Option<&str>> {
     }
 }
 
-pub(super) fn without_control_characters(text: &str) -> String {
+fn without_control_characters(text: &str) -> String {
     text.chars().filter(|c| !is_control_except_tab(*c)).collect()
 }
 
 /// Returns a comment without its mark.
 pub(super) fn without_mark(comment: &str) -> &str {
-    comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim()
+    comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim_end()
+}
+
+/// Returns a line after the end of a script as a comment without its mark.
+pub(super) fn as_comment(line: &str) -> Box<str> {
+    format!(" {}", without_control_characters(line).trim()).trim_end().into()
 }
 
 /// Returns whether a line is short enough and has no control characters. If not, that is reported.

@@ -1,6 +1,6 @@
 //! Keeps the comments and blank lines of a script, so that the formatter can write them again.
 
-/// A comment without its mark, or `None` for a blank line.
+/// A comment without its mark but with the spaces after that, or `None` for a blank line.
 pub(super) type Remark = Option<Box<str>>;
 
 /// The comments and blank lines with the numbers of their lines, in order.
@@ -68,9 +68,7 @@ impl Remarks {
     }
 }
 
-/// Returns a comment with its mark: `# TEXT`.
+/// Returns a comment with the mark that both notations have.
 fn marked(comment: &str) -> String {
-    let comment = comment.trim();
-    // A space would break a shebang line.
-    if comment.is_empty() || comment.starts_with("!/") { format!("#{comment}") } else { format!("# {comment}") }
+    format!("#{comment}")
 }

@@ -82,15 +82,24 @@ impl Source {
         let numbered = (1..).zip(self.text.split_inclusive('\n'));
         let text =
             numbered.map(|(line, text)| if lines.contains_key(&line) { typed(text) } else { text.into() }).collect();
-        let source =
-            Self { name: self.name.clone(), notation: self.notation, assignments: self.assignments.clone(), text };
-        (!lines.is_empty()).then_some((source, LinesBeforeTyping(lines)))
+        (!lines.is_empty()).then_some((self.with_text(text), LinesBeforeTyping(lines)))
     }
 
     /// Returns a source without lines, to which a prompt adds the lines that are typed.
     #[must_use]
     pub fn empty(name: impl Into<String>) -> Self {
         Self { name: name.into(), notation: Notation::Lines, assignments: Vec::new(), text: String::new() }
+    }
+
+    /// Returns the decoded text.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns the same file with another text.
+    pub(super) fn with_text(&self, text: String) -> Self {
+        Self { name: self.name.clone(), notation: self.notation, assignments: self.assignments.clone(), text }
     }
 
     /// Appends a line, which is given without its line end.

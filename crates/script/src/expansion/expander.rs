@@ -19,6 +19,7 @@ use crate::expansion::bindings::{Bindings, Reference};
 use crate::expansion::origins::{ExpansionFrame, Origins};
 use crate::expansion::template::{ItemKind, Template, TemplateItem};
 use crate::nearest::nearest;
+use crate::notation::Notation;
 use crate::parser::{LineParser, without_mark};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
@@ -32,13 +33,22 @@ const MAX_TEMPLATE_BYTES: usize = limits::YAML_BYTES;
 /// The errors that end an expansion, because later lines would only have errors that follow from them.
 type Expanded<T = ()> = Result<T, Vec<Diagnostic>>;
 
-/// What a failed attempt has found out about how to read the files.
+/// How to read the files. Most of that is what a failed attempt has found out.
 #[derive(Clone, Default)]
 struct ReadingHints {
     /// The lines in which look-alikes are replaced, by file name and number.
     retyped: BTreeSet<(String, usize)>,
     /// The names for servers, from all files.
     server_names: BTreeSet<String>,
+    replaced: Option<ReplacedFile>,
+}
+
+/// The text that an included file is about to get. It is read in place of the text on disk.
+#[derive(Clone)]
+pub(crate) struct ReplacedFile {
+    /// The canonical path of the file.
+    pub path: PathBuf,
+    pub text: String,
 }
 
 /// The state of an expansion, and its result.
@@ -70,12 +80,18 @@ pub(super) struct Expander<A: 'static> {
 impl<A> Expander<A> {
     /// Expands a script. If lines with look-alikes of spaces or quotes have errors, tries again without those.
     pub fn run(table: &'static Table<A>, source: &Source) -> Self {
-        let mut first = Self::attempt(table, source, ReadingHints::default());
+        Self::run_with(table, source, None)
+    }
+
+    /// Expands a script as [`run`](Self::run) does, with another text for an included file.
+    pub fn run_with(table: &'static Table<A>, source: &Source, replaced: Option<&ReplacedFile>) -> Self {
+        let hints = ReadingHints { replaced: replaced.cloned(), ..ReadingHints::default() };
+        let mut first = Self::attempt(table, source, hints.clone());
         // The form of a YAML step depends on names, but a file is converted to lines before others define theirs.
         let has_yaml = first.files.values().chain([&first.main]).any(|file| file.is_yaml());
         if has_yaml && first.parser.diagnostics.count() > 0 && !first.parser.known.servers.is_empty() {
             let server_names = first.parser.known.servers.keys().cloned().collect();
-            first = Self::attempt(table, source, ReadingHints { server_names, ..ReadingHints::default() });
+            first = Self::attempt(table, source, ReadingHints { server_names, ..hints });
         }
         match first.result() {
             Err(report) if report.lines.values().any(|line| first_disguised(line).is_some()) => {
@@ -353,7 +369,11 @@ impl<A> Expander<A> {
         let (file, errors) = match self.files.get(&path) {
             Some(file) => (Rc::clone(file), Vec::new()),
             None => {
-                let source = Source::from_file(&path).map_err(unreadable)?;
+                let mut source = Source::from_file(&path).map_err(unreadable)?;
+                if let Some(file) = self.hints.replaced.as_ref().filter(|file| file.path == canonical) {
+                    source.notation = Notation::of_file(&source.name, &file.text);
+                    source.text.clone_from(&file.text);
+                }
                 self.bytes += source.text.len();
                 read_template(self.parser.table, &source, &self.hints)
             }

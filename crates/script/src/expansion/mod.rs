@@ -26,6 +26,7 @@ use crate::source::{FIRST_LINE, Source};
 use crate::table::{Script, Statement, Table};
 
 use expander::Expander;
+pub(super) use expander::ReplacedFile;
 pub use formatter::format_source;
 pub(super) use template::has_directives;
 
@@ -60,6 +61,16 @@ pub fn expand_each<A>(
         visit(assignments, expander.result().is_ok().then_some(&expander.statements));
     }
     Some(included)
+}
+
+/// Returns the statements of a script with directives, or `None` if it has errors.
+pub(super) fn statements<A>(
+    table: &'static Table<A>,
+    source: &Source,
+    replaced: Option<&ReplacedFile>,
+) -> Option<Vec<Statement<A>>> {
+    let expander = Expander::run_with(table, source, replaced);
+    expander.result().is_ok().then_some(expander.statements)
 }
 
 /// Parses a script with directives. `check` finds further errors in its statements.

@@ -8,7 +8,7 @@ use crate::command::Phase;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{INCLUDE, NAMES, PARAM, REPEAT, is_name, leading_name, meant_directive};
 use crate::notation::Notation;
-use crate::parser::{is_readable, remark, without_control_characters, without_mark};
+use crate::parser::{as_comment, is_readable, remark, without_mark};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source::Source;
@@ -197,7 +197,7 @@ fn split_lines<A>(table: &Table<A>, source: &Source) -> (Vec<MappedLine>, LineRe
         if let Some(remark) = remark(line.text) {
             remarks.push((line.number, remark.map(Box::from)));
         } else if has_ended {
-            remarks.push((line.number, Some(without_control_characters(line.text.trim()).into())));
+            remarks.push((line.number, Some(as_comment(line.text))));
         } else {
             let mut mapped = MappedLine::default();
             mapped.glue(line.text, line.place(0..line.text.len()));

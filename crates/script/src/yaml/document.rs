@@ -88,16 +88,8 @@ impl Content {
 /// Parses a text as YAML, and adds its errors to the diagnostics. Parsing ends at the first syntax error.
 /// Returns the root node, unless the text is empty or cannot be parsed, and the comments.
 pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> (Option<Node>, LineRemarks) {
-    let options = granit_parser::options! {
-        disallow_directives: true,
-        emit_unresolved_aliases: true,
-        emit_anchor_events: true,
-        max_buffered_comment_events: limits::YAML_BYTES,
-        flow_nesting_limit: limits::YAML_DEPTH,
-        block_nesting_limit: limits::YAML_DEPTH,
-    };
     let mut reader = Reader {
-        parser: Parser::new_from_str_with_options(text, options),
+        parser: parser_of(text),
         lines: Lines::of(text),
         diagnostics,
         comments: LineRemarks::new(),
@@ -107,6 +99,42 @@ pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> (Option<Node>, 
     };
     let root = reader.document().unwrap_or_default();
     (root, reader.comments)
+}
+
+/// A scalar as the text of a document has it.
+pub(crate) struct WrittenScalar {
+    /// Its bytes, with quotes. A block scalar has neither its header, nor the spaces and blank lines around its text.
+    pub bytes: Range<usize>,
+    pub is_block: bool,
+}
+
+/// Returns the scalars of a text in order, or `None` if the text is no YAML.
+pub(crate) fn written_scalars(text: &str) -> Option<Vec<WrittenScalar>> {
+    let mut parser = parser_of(text);
+    let mut scalars = Vec::new();
+    while let Some(event) = parser.next_event() {
+        let (Event::Scalar(value, style, ..), span) = event.ok()? else { continue };
+        let is_quoted = matches!(style, ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted);
+        if is_quoted || !value.trim_ascii().is_empty() {
+            let start = span.start.byte_offset()?;
+            let written = text.get(start..span.end.byte_offset()?)?;
+            let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+            scalars.push(WrittenScalar { bytes: start..start + written.trim_ascii_end().len(), is_block });
+        }
+    }
+    Some(scalars)
+}
+
+fn parser_of(text: &str) -> Parser<'_, StrInput<'_>> {
+    let options = granit_parser::options! {
+        disallow_directives: true,
+        emit_unresolved_aliases: true,
+        emit_anchor_events: true,
+        max_buffered_comment_events: limits::YAML_BYTES,
+        flow_nesting_limit: limits::YAML_DEPTH,
+        block_nesting_limit: limits::YAML_DEPTH,
+    };
+    Parser::new_from_str_with_options(text, options)
 }
 
 const _: () = assert!(limits::YAML_DEPTH < 256, "the parser counts no deeper");
@@ -159,7 +187,7 @@ impl<'t> Reader<'_, 't> {
             })?;
             match event {
                 Event::Comment(text, _) => {
-                    self.comments.push((self.lines.place(&span).line, Some(text.trim().into())));
+                    self.comments.push((self.lines.place(&span).line, Some(text.trim_end().into())));
                 }
                 // Only the first anchor is reported: removing them is one correction.
                 Event::Anchor(_, name) => {

@@ -36,6 +36,7 @@ use crate::remarks::LineRemarks;
 use crate::source_line::MappedLine;
 use crate::table::Table;
 
+pub(super) use document::{WrittenScalar, written_scalars};
 pub(super) use print::{list, print, step};
 pub use schema::schema;
 

@@ -99,8 +99,8 @@ pub struct ShownPackets {
 
 #[derive(Args)]
 pub struct FormatArguments {
-    /// Scripts to format; several need --check or --write. If SCRIPT is omitted or `-`, the script is read from
-    /// standard input.
+    /// Scripts to format, or directories of scripts. A directory or several scripts need --check or --write. If SCRIPT
+    /// is omitted or `-`, the script is read from standard input.
     #[arg(value_name = "SCRIPT")]
     pub scripts: Vec<PathBuf>,
     /// Change nothing, list the scripts that are not formatted, and exit with code 1 if there are any.
