@@ -1,44 +1,228 @@
 //! `master init`.
 
 use std::os::unix::fs::symlink;
-use std::process::Command;
+use std::path::Path;
+use std::process::{Command, Output};
+use std::{env, fs};
 
-use super::folder::{Folder, SMALL};
+use test_needs::needs;
+
+use super::folder::{Folder, SMALL, Said};
 use crate::support::manual::Page;
 
 const WORKFLOW: &str = ".github/workflows/splitbrain.yml";
 
-fn init(folder: &Folder, arguments: &[&str]) -> i32 {
+fn master(folder: &Folder, arguments: &[&str]) -> Said {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-    folder.said(&master.arg("init").args(arguments).current_dir(folder.path()).output().unwrap()).code
+    folder.said(&master.args(arguments).current_dir(folder.path()).output().unwrap())
+}
+
+fn init(folder: &Folder, arguments: &[&str]) -> i32 {
+    master(folder, &[&["init"], arguments].concat()).code
+}
+
+/// Returns a directory that is the root of a repository, whatever is above it.
+fn repository(scripts: &[(&str, &str)]) -> Folder {
+    let folder = Folder::with(scripts);
+    folder.write(".git/HEAD", "");
+    folder
+}
+
+/// Returns the value of the line `KEY: 'VALUE'` in a workflow.
+fn value(workflow: &str, key: &str) -> String {
+    let quoted = workflow.lines().find_map(|line| line.trim().strip_prefix(key)?.strip_prefix(": '")).unwrap();
+    quoted.strip_suffix('\'').unwrap().replace("''", "'")
+}
+
+/// Runs the shell steps of a workflow as GitHub does, with the tools in `tools/`. Returns the output of the last step,
+/// or of the first that fails.
+fn run_workflow(folder: &Folder, path: &str) -> Output {
+    let workflow = folder.read(path);
+    let runner = tempfile::tempdir().unwrap();
+    let added_path = runner.path().join("path");
+    let mut last = None;
+    for step in workflow.split("\n      - ") {
+        let Some((keys, commands)) = step.split_once(" run: ") else { continue };
+        let added = fs::read_to_string(&added_path).unwrap_or_default().replace('\n', ":");
+        let search_path = format!("{added}{}/tools:{}", folder.path().display(), env::var("PATH").unwrap());
+        let mut shell = Command::new("bash");
+        shell.args(["-eo", "pipefail", "-c", commands.trim_start_matches('|')]).current_dir(folder.path());
+        shell.env("PATH", search_path).env("CI", "true").env_remove("GITHUB_STEP_SUMMARY");
+        shell.env("RUNNER_TEMP", runner.path()).env("TMPDIR", runner.path()).env("GITHUB_PATH", &added_path);
+        if keys.contains("env:") {
+            shell.envs(["SPLITBRAIN_SOURCE", "SPLITBRAIN_REV"].map(|key| (key, value(keys, key))));
+        }
+        if keys.contains("working-directory:") {
+            shell.current_dir(folder.path().join(value(keys, "working-directory")));
+        }
+        if !last.insert(shell.output().unwrap()).status.success() {
+            break;
+        }
+    }
+    last.unwrap()
+}
+
+fn stdout(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 #[test]
 fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
-    let folder = Folder::with(&[]);
+    let folder = repository(&[]);
     assert_eq!(init(&folder, &[]), 0);
     let said = folder.test(&["--strict", "--deny-warnings", "--no-earlier-rules"]);
     assert_eq!(said.code, 0, "update src/bin/master/init: {}", said.out);
-    assert_eq!(folder.read(WORKFLOW), Page(include_str!("../../docs/guides/ci.md")).block("yaml", "runs-on"));
+    assert_eq!(master(&folder, &["fmt", "--check", "scripts"]).code, 0);
+    let workflow = folder.read(WORKFLOW);
+    let commit = value(&workflow, "SPLITBRAIN_REV");
+    let version = master(&folder, &["--version"]).out;
+    assert_eq!(commit, version.trim().split_once(" commit ").map_or("", |(_, commit)| commit));
+    let in_guide = Page(include_str!("../../docs/guides/ci.md")).block("yaml", "runs-on");
+    assert_eq!(workflow.replace(&format!("_REV: '{commit}'"), "_REV: ''"), in_guide);
+}
+
+#[test]
+fn without_a_source_both_init_and_the_workflow_name_the_line() {
+    let folder = repository(&[]);
+    let said = master(&folder, &["init", "a"]).out;
+    let path = ".github/workflows/splitbrain-a.yml";
+    let line = folder.read(path).lines().position(|line| line.ends_with("SPLITBRAIN_SOURCE: ''")).unwrap() + 1;
+    assert!(said.contains(&format!("fill in line {line} of {path}")) && said.contains("cd a\n"), "{said}");
+    let output = run_workflow(&folder, path);
+    assert!(!output.status.success());
+    assert_eq!(stdout(&output), format!("::error::Fill in the line SPLITBRAIN_SOURCE in {path}\n"));
+}
+
+#[needs(curl)]
+#[test]
+fn the_workflow_is_green_and_then_red_with_a_diff() {
+    let folder = repository(&[]);
+    // A link keeps the archive small.
+    fs::create_dir_all(folder.path().join("release/bin")).unwrap();
+    symlink(env!("CARGO_BIN_EXE_master"), folder.path().join("release/bin/master")).unwrap();
+    let archive = "it's$HOME[1];.tar.gz";
+    assert!(
+        Command::new("tar").args(["-czf", archive, "release"]).current_dir(folder.path()).status().unwrap().success()
+    );
+    let url = format!("file://{}/{archive}", folder.path().display());
+    assert_eq!(init(&folder, &["tests/it's: #1", "--source", &url]), 0);
+    let path = ".github/workflows/splitbrain-tests-it-s---1.yml";
+    let green = run_workflow(&folder, path);
+    assert!(green.status.success() && stdout(&green).contains("1 passed"), "{green:?}");
+
+    let script = "tests/it's: #1/scripts/failover.yaml";
+    folder.write(script, folder.read(script).replace("blue", "green"));
+    let red = run_workflow(&folder, path);
+    assert_eq!(red.status.code(), Some(1));
+    for part in ["-  color: blue", "+  color: green", "::error file=tests/it's%3A #1/scripts/failover.yaml"] {
+        assert!(stdout(&red).contains(part), "{red:?}");
+    }
+}
+
+#[test]
+fn a_git_source_reaches_cargo_with_its_revision() {
+    let folder = repository(&[]);
+    folder.write("tools/cargo", "#!/bin/sh\nprintf '%s\\n' \"$@\"\nexit 1\n");
+    assert!(Command::new("chmod").arg("+x").arg(folder.path().join("tools/cargo")).status().unwrap().success());
+    assert_eq!(init(&folder, &["--source", "file:///a'b/$(c)*", "--rev", "v1.2"]), 0);
+    let arguments = stdout(&run_workflow(&folder, WORKFLOW));
+    assert!(arguments.ends_with("--git\nfile:///a'b/$(c)*\n--rev\nv1.2\nsplitbrain\n"), "{arguments}");
+}
+
+#[test]
+fn a_bad_source_is_refused_before_anything_is_written() {
+    for (arguments, error) in [
+        (&["--source", ""][..], "expected a URL"),
+        (&["--source", "../splitbrain"], "expected a URL"),
+        (&["--source", "git@localhost:a.git"], "ssh://USER@HOST/PATH"),
+        (&["--source", "ssh://localhost/a.tar.gz"], "expected a URL"),
+        (&["--source", "https://localhost"], "incomplete"),
+        (&["--source", "file://a/b"], "incomplete"),
+        (&["--source", "file:///a\nb"], "cannot contain '\\n'"),
+        (&["--source", "file:///${{a}}"], "cannot contain '{'"),
+        (&["--source", "https://a:b@localhost/c"], "credentials"),
+        (&["--source", "file:///a#main"], "--rev"),
+        (&["--source", "file:///a.zip"], "must end in .tar.gz"),
+        (&["--source", "file:///a.tgz", "--rev", "main"], "needs a git repository"),
+        (&["--source", "file:///a", "--rev", "a b"], "is not a commit"),
+        (&["--rev", "main"], "--source"),
+        (&["${{a}}"], "cannot name the directory"),
+    ] {
+        let folder = repository(&[]);
+        let said = master(&folder, &[&["init"], arguments].concat());
+        assert!(said.code == 2 && said.err.contains(error), "{arguments:?}: {said:?}");
+        assert_eq!(folder.names(""), [".git"]);
+    }
+}
+
+#[test]
+fn a_source_is_not_ignored_for_an_existing_workflow() {
+    let folder = repository(&[]);
+    assert_eq!(["file:///a", "file:///a", "file:///b"].map(|url| init(&folder, &["--source", url])), [0, 0, 2]);
+    assert_eq!(value(&folder.read(WORKFLOW), "SPLITBRAIN_SOURCE"), "file:///a");
+}
+
+#[test]
+fn each_project_of_a_repository_has_its_own_workflow_at_the_root() {
+    let folder = repository(&[]);
+    for project in [".", "a/b", "a-b", "a/b/", "a/../a-b"] {
+        assert_eq!(init(&folder, &[project]), 0);
+    }
+    let workflows = folder.names(".github/workflows");
+    assert_eq!(workflows, ["splitbrain-a-b-2.yml", "splitbrain-a-b.yml", "splitbrain.yml"]);
+    for (name, directory) in workflows.iter().zip(["a-b", "a/b", "."]) {
+        let workflow = folder.read(&format!(".github/workflows/{name}"));
+        assert_eq!(value(&workflow, "working-directory"), directory);
+        assert!(workflow.contains(&format!("jobs:\n  {}:\n", Path::new(name).with_extension("").display())));
+    }
+    assert_eq!(folder.names("a/b"), ["scripts", "snapshots"]);
+}
+
+#[test]
+fn other_files_among_the_scripts_are_left_out() {
+    let others = [("#1.txt", "a"), ("ci/empty.yml", ""), ("requirements.txt", "pytest  >=8\n")];
+    let folder = repository(&others);
+    assert!(master(&folder, &["init"]).out.contains(" requirements.txt\n"));
+    assert!(folder.read("scripts/.splitbrainignore").ends_with("\n./#1.txt\nci/empty.yml\nrequirements.txt\n"));
+    assert_eq!(folder.test(&["--deny-warnings"]).code, 0);
+    assert_eq!(["--check", "--write"].map(|mode| master(&folder, &["fmt", mode, "scripts"]).code), [0, 0]);
+    assert_eq!(folder.read("scripts/requirements.txt"), others[2].1);
+
+    for (line, code) in [("ci/", 0), ("*.yml", 2), ("../scripts/ci", 2), ("!ci", 2)] {
+        folder.write("scripts/.splitbrainignore", format!("./#1.txt\r\nrequirements.txt\n{line}\n"));
+        assert_eq!(master(&folder, &["test", "--list"]).code, code, "{line}");
+    }
+    folder.write("scripts/.splitbrainignore", "ci\n");
+    assert!(master(&folder, &["fmt", "--check", "scripts/ci"]).err.contains("no scripts found"));
+    assert!(master(&folder, &["init"]).out.contains("add these files"));
+    assert_eq!(folder.read("scripts/.splitbrainignore"), "ci\n");
+}
+
+#[test]
+fn no_test_is_taken_for_another_kind_of_file() {
+    let including = "cluster servers=1\ninclude part.txt\n";
+    let folder =
+        repository(&[("a.txt", including), ("part.txt", "kill s1\n"), ("typo.txt", "cluster servers=1\nheel\n")]);
+    assert_eq!((init(&folder, &[]), folder.has("scripts/.splitbrainignore")), (0, false));
 }
 
 #[test]
 fn nothing_is_overwritten_and_no_test_is_half_written() {
     for path in ["scripts/failover.yaml", "scripts/failover.txt", "snapshots/failover/split.txt", WORKFLOW] {
-        let folder = Folder::with(&[]);
+        let folder = repository(&[]);
         folder.write(path, "mine");
         assert_eq!((init(&folder, &[]), folder.read(path).as_str()), (0, "mine"));
         assert_eq!(folder.has("snapshots/failover/transcript.txt"), path == WORKFLOW);
         assert!(folder.has(WORKFLOW));
     }
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = repository(&[("a.txt", SMALL)]);
     symlink("../absent", folder.path().join("scripts/failover.yaml")).unwrap();
     assert_eq!((init(&folder, &[]), folder.has("absent")), (0, false));
 }
 
 #[test]
 fn a_script_with_the_name_init_does_not_seem_to_pass() {
-    let folder = Folder::with(&[]);
+    let folder = repository(&[]);
     folder.write("init", SMALL);
     assert_eq!((init(&folder, &[]), folder.has("scripts")), (2, false));
     assert_eq!((init(&folder, &["new"]), folder.has("new/scripts/failover.yaml")), (0, true));

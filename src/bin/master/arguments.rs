@@ -66,6 +66,11 @@ pub enum MasterCommand {
     /// Run a script (the default subcommand).
     Run(RunArguments),
     /// Format a script, or convert it between plain text (one command per line) and YAML.
+    #[command(after_help = "Examples:
+  master fmt --write scripts
+  master fmt --to yaml a.txt > a.yaml
+
+Formatting changes only indentation, spaces and line ends.")]
     Fmt(FormatArguments),
     /// Write a first passing test and a GitHub Actions workflow. No existing file is changed.
     #[command(after_help = "Example:
@@ -74,6 +79,13 @@ pub enum MasterCommand {
         /// Directory of the project, which is created if necessary [default: the working directory].
         #[arg(value_name = "DIR")]
         directory: Option<PathBuf>,
+        /// URL from which the workflow installs splitbrain: a git repository, or a release archive that ends in .tar.gz
+        /// [default: none; the workflow has a line to fill in].
+        #[arg(long, value_name = "URL")]
+        source: Option<String>,
+        /// Commit, tag or branch of that git repository [default: the commit of this program].
+        #[arg(long, value_name = "REV", requires = "source")]
+        rev: Option<String>,
     },
     /// Print a JSON Schema for YAML scripts, for editors.
     #[command(after_help = "Example:

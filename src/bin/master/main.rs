@@ -74,13 +74,13 @@ fn main() -> ExitCode {
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
         // Earlier releases ran a script with this name, and exit code 0 must not be taken for its verdict.
-        Some(MasterCommand::Doctor | MasterCommand::Init { directory: None } | MasterCommand::Schema)
+        Some(MasterCommand::Doctor | MasterCommand::Init { directory: None, .. } | MasterCommand::Schema)
             if Path::new(&first).is_file() =>
         {
             let name = first.display();
             Err(ToolError::usage(format!("`{name}` is also a file here; run it with `master ./{name}`, or rename it")))
         }
-        Some(MasterCommand::Init { directory }) => init::init(directory.as_deref()),
+        Some(MasterCommand::Init { directory, source, rev }) => init::init(directory.as_deref(), source, rev),
         Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]
