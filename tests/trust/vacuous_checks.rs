@@ -2,6 +2,8 @@
 
 mod early_exits;
 mod excuses;
+mod expectations;
+mod expected_violations;
 mod faults;
 mod gaps;
 mod grading;

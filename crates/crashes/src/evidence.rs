@@ -242,6 +242,9 @@ impl Subject {
             | Claim::Answered(_)
             | Claim::Leader(_)
             | Claim::OtherLeader(_)
+            | Claim::Term(..)
+            | Claim::LeaderTerm(_)
+            | Claim::Messages(_)
             | Claim::LeaderCount(_) => return None,
         };
         let name = |target: &Target| if let Target::Node(node) = target { Some(node.name) } else { None };

@@ -23,8 +23,10 @@ pub struct CommandInfo {
     /// The part of a script in which the command is allowed.
     pub phase: Phase,
     /// Whether the command is a check. A check states itself what must hold, so that `!` cannot state that it must
-    /// fail.
+    /// fail, unless it [can be negated](Self::can_be_negated).
     pub is_check: bool,
+    /// Whether `!` may precede the command although it is a check. The check must then find a violation.
+    pub can_be_negated: bool,
     /// Whether the run fails if the command does not succeed, though it is no check.
     pub must_succeed: bool,
     /// The forms in which the command can be typed at consoles: `s1: printStore` is `printStore s1`. Several forms for

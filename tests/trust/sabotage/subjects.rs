@@ -21,6 +21,10 @@ use crate::support::files::files_below;
 /// The line that marks the place for faults.
 pub const FAULT_PERIOD: &str = "nemesis for 2s";
 
+/// The checks that are neither a command nor one of its forms.
+const LASTING_EXPECTATION: &str = "expect ... for";
+const EXPECTED_VIOLATION: &str = "! verify";
+
 pub static SUBJECTS: LazyLock<Vec<Subject>> = LazyLock::new(|| {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/trust/sabotage/subjects");
     let files = files_below(&directory).into_iter().map(|file| fs::read_to_string(directory.join(file)).unwrap());
@@ -54,7 +58,7 @@ pub enum Program {
 
 /// Returns every check of the command table, and each of its forms.
 pub fn checks_of_product() -> Vec<String> {
-    let mut checks = Vec::new();
+    let mut checks = vec![LASTING_EXPECTATION.to_owned(), EXPECTED_VIOLATION.to_owned()];
     for command in TABLE.commands().filter(|command| is_check(command.name)) {
         let forms = forms_of(command.name);
         if forms.is_empty() {
@@ -119,6 +123,11 @@ fn parse(paragraph: &str) -> Vec<Subject> {
 /// Returns the command of a line, with the form that has the most keywords in common with it.
 fn name_of_check(line: &str) -> String {
     let words: Vec<_> = line.split(' ').collect();
+    match words[..] {
+        ["expect", .., "for", _] => return LASTING_EXPECTATION.to_owned(),
+        ["!", "verify", _] => return EXPECTED_VIOLATION.to_owned(),
+        _ => {}
+    }
     let command = if words.get(1) == Some(&"not") { words[..2].join(" ") } else { words[0].to_owned() };
     let keywords = |form: &'static str| form.split(' ').filter(|word| word.starts_with(char::is_lowercase));
     let fitting = forms_of(words[0]).into_iter().filter(|form| keywords(form).all(|word| words.contains(&word)));

@@ -32,6 +32,11 @@ impl NumberCondition {
     }
 }
 
+/// Returns whether a word is an operator that compares numbers.
+pub(crate) fn is_operator(word: &str) -> bool {
+    OPERATORS.iter().any(|(operator, _)| *operator == word)
+}
+
 impl fmt::Display for NumberCondition {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} {}", self.operator, self.number)

@@ -6,6 +6,9 @@
 //! chain SERVERS length == N  the number of blocks of each
 //! leader count == N          the number of servers that report that they lead
 //! leader == S                the server that leads
+//! term SERVERS == N          the term or ballot of each of these servers
+//! term leader == N           that of whichever server leads
+//! messages ... == N          the number of sent messages; see `message_claim.rs`
 //! stores equal [SERVERS]     for all live servers, or for these
 //! chains equal [SERVERS]
 //! chain S prefix-of S        the second chain begins with all blocks of the first
@@ -28,6 +31,7 @@ use splitbrain_core::base::NodeKind;
 
 use crate::arguments::comparison::NumberCondition;
 use crate::arguments::kind::{parameter_kinds, with_text};
+use crate::arguments::message_claim::MessageCountClaim;
 use crate::arguments::pattern::OutputPattern;
 use crate::arguments::reader::ArgumentReader;
 use crate::diagnostic::Diagnostic;
@@ -36,7 +40,7 @@ use crate::excerpt::in_backquotes;
 use crate::nearest::nearest_choice;
 use crate::parameter::Syntax;
 use crate::quoting::quote_all;
-use crate::reference::{NodeReference, Target, in_a_list};
+use crate::reference::{NodeReference, Role, Target, in_a_list};
 use crate::table::in_quotes;
 use crate::words::Word;
 
@@ -89,6 +93,12 @@ pub enum Claim {
     Leader(Target),
     /// There is a leader, and it is none of the servers.
     OtherLeader(Target),
+    /// Each of these servers has such a term, or a ballot with such a number.
+    Term(Vec<Target>, NumberCondition),
+    /// There is a leader, and it has such a term. Unlike a role, this follows a change of the leader.
+    LeaderTerm(NumberCondition),
+    /// Nodes have sent such a number of messages.
+    Messages(MessageCountClaim),
     /// The servers have equal stores. An empty list stands for all live servers.
     StoresEqual(Vec<Target>),
     /// The servers have equal chains. An empty list stands for all live servers.
@@ -174,8 +184,10 @@ impl WantedOutput {
 }
 
 /// The words with which a claim begins.
-const SUBJECTS: [&str; 12] =
-    ["get", "leader", "store", "stores", "chains", "chain", "alive", "answered", "exec", "output", "outputs", "exit"];
+const SUBJECTS: [&str; 14] = [
+    "get", "leader", "term", "messages", "store", "stores", "chains", "chain", "alive", "answered", "exec", "output",
+    "outputs", "exit",
+];
 
 impl Claim {
     /// Returns the servers of a claim about their state.
@@ -184,6 +196,7 @@ impl Claim {
         match self {
             Self::Store { servers, .. }
             | Self::ChainLength(servers, _)
+            | Self::Term(servers, _)
             | Self::StoresEqual(servers)
             | Self::ChainsEqual(servers)
             | Self::Alive(servers) => servers,
@@ -191,6 +204,8 @@ impl Claim {
             Self::Prefix(servers) => servers,
             Self::Get { .. }
             | Self::LeaderCount(_)
+            | Self::LeaderTerm(_)
+            | Self::Messages(_)
             | Self::Answered(_)
             | Self::Exec { .. }
             | Self::Output(..)
@@ -230,6 +245,9 @@ impl fmt::Display for Expectation {
             Claim::LeaderCount(wanted) => write!(formatter, "leader count {wanted}"),
             Claim::Leader(server) => write!(formatter, "leader == {server}"),
             Claim::OtherLeader(server) => write!(formatter, "leader != {server}"),
+            Claim::Term(servers, wanted) => write!(formatter, "term{} {wanted}", of(servers)),
+            Claim::LeaderTerm(wanted) => write!(formatter, "term leader {wanted}"),
+            Claim::Messages(messages) => write!(formatter, "{messages}"),
             Claim::StoresEqual(targets) => write!(formatter, "stores equal{}", of(targets)),
             Claim::ChainsEqual(targets) => write!(formatter, "chains equal{}", of(targets)),
             Claim::Prefix([part, whole]) => write!(formatter, "chain {part} prefix-of {whole}"),
@@ -288,6 +306,8 @@ impl<'r> ArgumentReader<'r> {
             }
             "store" => self.store_claim(subject, sense),
             "leader" => self.leader_claim(subject),
+            "term" => self.term_claim(subject),
+            "messages" => self.message_claim(subject).map(Claim::Messages),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
                 self.refuse_as(subject, "expected `chains equal`, found `chain equal`", "did you mean `chains`?")
@@ -431,12 +451,23 @@ impl<'r> ArgumentReader<'r> {
         self.number_condition(&count).map(Claim::LeaderCount)
     }
 
+    /// Parses `term SERVERS == N`.
+    fn term_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+        let (servers, word) = self.servers_behind(subject)?;
+        let wanted = self.number_condition(&word)?;
+        let is_leader = servers == [Target::Role(Role::Leader)];
+        Some(if is_leader { Claim::LeaderTerm(wanted) } else { Claim::Term(servers, wanted) })
+    }
+
     /// Parses `equal`, and the servers after it, if there are any.
     fn equal_servers(&mut self, subject: &Word<'r>) -> Option<Vec<Target>> {
         self.keyword_behind(subject, "equal")?;
         // The next word may belong to another parameter of the command instead of being a list of servers.
         let goes_on = |word: &Word<'_>| {
-            word.text.starts_with('"') || self.not_given().any(|parameter| parameter.keyword() == Some(word.text))
+            let is_keyword = self.not_given().any(|parameter| parameter.keyword() == Some(word.text));
+            // Released scripts may have given this name to servers.
+            let is_name = word.text == "for" && self.known.servers.contains_key(word.text);
+            word.text.starts_with('"') || is_keyword && !is_name
         };
         if self.peek().is_none_or(|word| goes_on(&word)) {
             return Some(Vec::new());

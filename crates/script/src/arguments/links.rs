@@ -208,7 +208,7 @@ impl<S: Choices> ParameterKind for Groups<S> {
 
 impl<'r> ArgumentReader<'r> {
     /// Parses links: one end, optionally an arrow, and the other end.
-    fn links(&mut self, first: &Word<'r>) -> Option<LinkSelector> {
+    pub(super) fn links(&mut self, first: &Word<'r>) -> Option<LinkSelector> {
         let from = self.link_end(first);
         let Some(mut second) = self.next_word() else {
             let (before, missing) = if self.line.is_standalone() {
@@ -280,7 +280,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns whether the word that was just read is a message type, and not the first end of links.
-    fn is_message_type(&self, word: &str) -> bool {
+    pub(super) fn is_message_type(&self, word: &str) -> bool {
         if !self.known.are_targets(word) {
             return looks_like_a_name(word);
         }

@@ -30,7 +30,7 @@ pub(super) fn described(shown: &str) -> String {
         "VALUE" => "a value",
         "N" | "NUMBER" => "a number",
         "N outputs|calls" => "a count such as `3 outputs` or `3 calls`",
-        "TIME" | "DELAY" | "JITTER" => "a duration",
+        "TIME" | "DURATION" | "DELAY" | "JITTER" => "a duration",
         "PERCENT" => "a percentage",
         "FACTOR" => "a factor such as 1.5",
         "OFFSET" => "an offset",

@@ -2,6 +2,8 @@
 //!
 //! A corrected line is shown only if it parses. Deliberately missing: accepting a guess, which would make it a synonym.
 
+mod expectations;
+
 use crate::command::Phase;
 use crate::diagnostic::Diagnostic;
 use crate::parser::LineParser;
@@ -77,6 +79,7 @@ impl<A> LineParser<A> {
     /// Returns the lines that differ from these words by one correction.
     fn corrections(&self, words: &[&str]) -> Vec<String> {
         let mut lines = rephrased(words);
+        lines.extend(expectations::rephrased(words));
         let Some(command) = words.first().and_then(|name| self.table.find(name)) else { return lines };
         let is_keyword = |word| command.parameters.iter().any(|parameter| parameter.keyword() == Some(word));
         let is_key = |word| command.parameters.iter().any(|parameter| parameter.key() == Some(word));
@@ -117,7 +120,7 @@ fn rephrased(words: &[&str]) -> Vec<String> {
         ["expect", command @ .., "succeeds" | "ok"] => vec![line("must", command)],
         ["expect", "converged", "within", time] => vec![format!("expect stores equal within {time}")],
         ["expect", "leader", "within", time] => vec![format!("expect leader count == 1 within {time}")],
-        ["expect", property] if *property != "chains" => vec![format!("verify {property}")],
+        ["expect", property] if !["chains", "messages"].contains(property) => vec![format!("verify {property}")],
         [name @ ("wait" | "sleep"), number] if number.parse::<f64>().is_ok() => {
             // Large numbers are usually meant as milliseconds.
             let is_large = number.parse::<f64>().is_ok_and(|number| number >= 50.0);
@@ -158,6 +161,10 @@ fn end_of_fault(command: &str, arguments: &str) -> Option<String> {
 fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)> {
     Some(match words {
         ["assert", ..] => ("to assert a condition, write a line such as", "expect get c1 color == blue"),
+        ["expect", "not", "verify", ..] => ("to expect a violation, write a line such as", "! verify linearizable"),
+        ["expect", "message" | "msgs" | "sent" | "count", ..] | ["expect", "messages", "next", ..] => {
+            ("to count messages, write a line such as", "expect messages append s1 -> s2 >= 1")
+        }
         ["check", ..] => ("to check the run so far, write a line such as", "verify linearizable"),
         ["parallel", ..] => ("to start commands together, put them in a block that begins with", "par"),
         ["wait", "until", ..] => {

@@ -8,6 +8,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::names::{KnownNames, NewNames};
 use crate::reference::SourceSpan;
 use crate::source_line::SourceLine;
+use crate::usage::MUST_FAIL;
 
 /// The commands so far that determine which ones may follow.
 #[derive(Clone, Debug, Default)]
@@ -184,7 +185,7 @@ impl OuterCommand {
     /// Reports `command` if it must not be nested in this one.
     pub(super) fn check(self, command: &CommandInfo, place: SourceSpan, diagnostics: &mut Diagnostics) {
         let Self { name, takes: kind, .. } = self;
-        if kind.allows(command) {
+        if kind.allows(command) || name == MUST_FAIL && command.can_be_negated {
             return;
         }
         diagnostics.add(|| {
@@ -197,9 +198,13 @@ impl OuterCommand {
                     )
                 }
                 (Nested::Instant, _) => "an instantaneous command, such as `cut` or `kill`".to_owned(),
+                (Nested::Fallible, _) if name == MUST_FAIL => {
+                    "a command that can fail: an operation, a fault, `stabilize` or `verify`; to negate an `expect`, \
+                     write `expect not ...`"
+                        .to_owned()
+                }
                 (Nested::Fallible, _) => {
-                    "a command that can fail: an operation, a fault or `stabilize`; to negate an assertion, use \
-                        `expect not ...`"
+                    "a command that can fail: an operation, a fault or `stabilize`; a check fails the run by itself"
                         .to_owned()
                 }
                 (Nested::Operation, _) => "either `exec` or a client operation such as `put` or `get`".to_owned(),

@@ -353,7 +353,8 @@ impl<A> StepWriter<'_, A> {
     /// Appends the arguments of a command that are given as a list.
     fn in_order(&mut self, command: &CommandInfo, nodes: &[Node]) {
         let parameters = &command.parameters;
-        if parameters.first().is_some_and(|first| first.syntax == Syntax::Claim) && self.get_claim(command, nodes) {
+        let has_claim = parameters.first().is_some_and(|first| first.syntax == Syntax::Claim);
+        if has_claim && self.get_claim(command, nodes) {
             return;
         }
         let are_lists = nodes.iter().all(|node| matches!(node.content, Content::List(_)));
@@ -377,10 +378,16 @@ impl<A> StepWriter<'_, A> {
         for (index, node) in (usize::from(!first.is_empty())..).zip(nodes) {
             let has_place =
                 |parameter: &&Parameter| matches!(parameter.place, ArgumentPosition::InOrder | ArgumentPosition::AtEnd);
-            // A parameter that refines another one, as in `within 5s every 1s`, shares its element.
-            let mut counted =
-                parameters.iter().filter(|one| !matches!(one.place, ArgumentPosition::Behind { needs: Some(_), .. }));
+            // A parameter that refines another one, as in `within 5s every 1s`, shares its element. So does `for`
+            // after a claim, whose message is the third element.
+            let shares_element = |one: &Parameter| {
+                matches!(one.place, ArgumentPosition::Behind { needs: Some(_), .. })
+                    || has_claim && one.keyword() == Some(data::FOR)
+            };
+            let mut counted = parameters.iter().filter(|one| !shares_element(one));
+            let is_lasting = has_claim && matches!(&node.content, Content::Text(text) if data::is_lasting(&text.text));
             let parameter = behind_keyword.take().or_else(|| counted.nth(index).filter(has_place));
+            let parameter = parameter.filter(|_| !is_lasting);
             if let (Content::Text(text), None) = (&node.content, parameter) {
                 behind_keyword = parameters.iter().find(|parameter| parameter.keyword() == Some(&text.text));
             }

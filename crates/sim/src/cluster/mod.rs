@@ -43,5 +43,5 @@ pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
 pub use simulation::{
     Assertions, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm, NodeExit,
-    OperationId, SimulatedCluster, StartConfig, WatchId,
+    OperationId, SentMessages, SimulatedCluster, StartConfig, WatchId,
 };

@@ -62,6 +62,8 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         // A `role` without `of` is an error of its own, which later lines need not repeat.
         if let Some(error) = check_roles(statement, &services, &servers, tells_leader) {
             diagnostics.push(error);
+        } else if is_networked && let Some(error) = check_reported_status(statement) {
+            diagnostics.push(error);
         } else if is_networked && !tells_leader {
             diagnostics.extend(check_leader_command(statement));
         }
@@ -204,6 +206,24 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
     names_one || statement.action.facts().leader_use.is_some()
 }
 
+/// Refuses an expectation that needs servers to report their role or term. Those that use TCP or UDP do not.
+fn check_reported_status(statement: &Statement) -> Option<Diagnostic> {
+    let (message, label, help) = match statement.action.facts().leader_use? {
+        LeaderUse::LastingExpectation => (
+            "`for` cannot watch the leader of these servers",
+            "they do not report their role, so a brief change would go unnoticed",
+            "to check at intervals, define `role`, and put `expect leader ...` and `wait 1s` into a `repeat` block",
+        ),
+        LeaderUse::Term => (
+            "cannot use `expect term` with servers that use TCP or UDP",
+            "they do not report a term",
+            "ask the program itself, with `expect exec s1 \"COMMAND\" == TEXT`",
+        ),
+        LeaderUse::WholeCommand | LeaderUse::ClusterOptions | LeaderUse::Expectation => return None,
+    };
+    Some(Diagnostic::new(message, statement.place).label(label).help(help))
+}
+
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.facts().needs.network)?;
@@ -245,7 +265,8 @@ fn error_without_leader(statement: &Statement, protocol: &str) -> Option<String>
     Some(match statement.action.facts().leader_use? {
         LeaderUse::WholeCommand => format!("`{command}` does not apply to {protocol}, which has no leader"),
         LeaderUse::ClusterOptions => format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"),
-        LeaderUse::Expectation => format!("cannot use `expect leader` with {protocol}"),
+        LeaderUse::Expectation | LeaderUse::LastingExpectation => format!("cannot use `expect leader` with {protocol}"),
+        LeaderUse::Term => format!("cannot use `expect term` with {protocol}, which has no terms or ballots"),
     })
 }
 

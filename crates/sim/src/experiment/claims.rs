@@ -2,7 +2,8 @@
 //!
 //! A check changes nothing and takes no time.
 //!
-//! Deliberately missing: claims about `get` and `exec`, which take time. `expectations.rs` checks them.
+//! Deliberately missing: claims about `get` and `exec`, which take time, and counts of messages, which have a
+//! starting point. `expectations.rs` checks them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,12 +83,17 @@ pub fn check_claim(
         Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => {
             unreachable!("it takes time")
         }
-        Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) if !can_see_roles(experiment) => {
+        Claim::Messages(_) => unreachable!("it has a counter"),
+        Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) | Claim::LeaderTerm(_)
+            if !can_see_roles(experiment) =>
+        {
             Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
         }
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(_) => Ok(check_leader(experiment, |leader| servers.contains(&leader))),
         Claim::OtherLeader(_) => Ok(check_leader(experiment, |leader| !servers.contains(&leader))),
+        Claim::Term(_, wanted) => check_each(servers, |server| check_term(experiment, server, *wanted)),
+        Claim::LeaderTerm(wanted) => Ok(check_leader_term(experiment, *wanted)),
         Claim::Alive(_) => check_each(servers, |server| Ok(check_alive(experiment, server))),
         Claim::Store { key, value, .. } => check_each(servers, |server| check_value(experiment, server, key, value)),
         Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
@@ -240,6 +246,32 @@ fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -
         |leader| experiment.render(format_args!("that the leader is {leader}")),
     );
     CheckResult::new(leader.is_some_and(is_wanted), found).with_state(reported_roles(experiment), "server")
+}
+
+fn check_term(experiment: &mut Experiment, server: NodeName, wanted: NumberCondition) -> Result<CheckResult, RunError> {
+    let term = inspect(experiment, server, |cluster, server| Ok(cluster.reported_status(server).term))?;
+    let server = experiment.render(server);
+    if matches!(term, Inspected::NotShown) {
+        return Ok(CheckResult::unknown(format!("{server} reports no term")));
+    }
+    Ok(match term.shown() {
+        Ok(term) => CheckResult::new(wanted.fits(term), format!("{server} has term {term}")),
+        Err(why) => CheckResult::unknown(format!("{server} {why}")),
+    })
+}
+
+fn check_leader_term(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
+    let result = match experiment.cluster.leader() {
+        None => CheckResult::unknown("no leader"),
+        Some(leader) => {
+            let found = experiment.render(format_args!("that the leader, {leader},"));
+            match experiment.cluster.reported_status(leader).term {
+                Some(term) => CheckResult::new(wanted.fits(term), format!("{found} has term {term}")),
+                None => CheckResult::unknown(format!("{found} reports no term")),
+            }
+        }
+    };
+    result.with_state(reported_roles(experiment), "server")
 }
 
 fn reported_roles(experiment: &Experiment) -> Vec<String> {

@@ -127,6 +127,10 @@ pub(super) enum LeaderUse {
     WholeCommand,
     ClusterOptions,
     Expectation,
+    /// An expectation with `for`, which must see every change of the leader.
+    LastingExpectation,
+    /// `expect term`, for which only servers with leaders have a value.
+    Term,
 }
 
 /// A fault in a script that a search treats specially.

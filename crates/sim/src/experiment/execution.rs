@@ -118,6 +118,7 @@ pub fn with_nodes_ahead<T>(
 /// that the event triggered, starts the next operations of clients, and continues the workload. Returns whether there was
 /// anything besides exits.
 fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
+    experiment.run_monitor()?;
     let hints = experiment.hints.take_urgent(&experiment.cluster);
     experiment.report_gaps(hints)?;
     experiment.follow_compared_outputs()?;
@@ -319,5 +320,6 @@ fn run_triggered(experiment: &mut Experiment, condition: &WhenCondition, when: &
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
     experiment.has_triggered_fault |= is_fault(command);
     experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command))?;
+    experiment.run_monitor()?;
     handle_node_exits(experiment)
 }

@@ -311,6 +311,9 @@ impl Runner {
         if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
             *evidence = Some(Evidence::begin(cluster));
         }
+        if settings.counts_messages && cluster.node_names().is_empty() {
+            cluster.sent_messages.get_or_insert_default();
+        }
     }
 
     /// Returns the error in a command under the protocols that servers run now, if there is one.
@@ -718,9 +721,13 @@ impl Runner {
     }
 
     /// Collects evidence from the beginning of the run, although no command needs it yet. The prompt does this, because
-    /// `verify` may be typed later.
+    /// `verify` or `expect messages` may be typed later.
     pub fn expect_verify(&mut self) {
-        self.configure(&(), |experiment, ()| experiment.settings.wants_evidence = true);
+        self.configure(&(), |Experiment { settings, .. }, ()| {
+            settings.wants_evidence = true;
+            settings.counts_messages = true;
+            settings.counts_since_operations = true;
+        });
     }
 
     /// Simulates the disks of supervised servers from their start, although no command needs that yet. The prompt and

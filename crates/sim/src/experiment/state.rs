@@ -13,6 +13,7 @@ mod evidence;
 mod gaps;
 mod hints;
 mod late_responses;
+mod monitors;
 mod node_commands;
 mod operations;
 mod origins;
@@ -78,6 +79,7 @@ pub struct Experiment {
     /// The exits after typed lines that an `expect exit` may still claim.
     pub held_exits: Vec<HeldExit>,
     pub(super) compared_outputs: Option<ComparedOutputs>,
+    monitor: Option<Monitor>,
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,
@@ -106,6 +108,9 @@ pub struct ElectionWait {
     /// The time at which the last wait has ended without a leader, and its limit.
     pub expired: Option<(Time, Span)>,
 }
+
+/// A function that runs after every event and every triggered command. It must not let time pass.
+pub type Monitor = Box<dyn FnMut(&mut Experiment) -> Result<(), RunError>>;
 
 /// What has happened between `nemesis begin` and `nemesis end`.
 #[derive(Debug, Default)]

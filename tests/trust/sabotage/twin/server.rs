@@ -73,6 +73,8 @@ struct Server {
     first_reads: BTreeMap<String, String>,
     /// The number of updates that reached the leader since it started.
     updates: u32,
+    /// Whether `usurps-briefly` claims to lead. It does from an `append` until a timer at the same instant.
+    is_usurping: bool,
 }
 
 fn data_directory() -> PathBuf {
@@ -102,6 +104,10 @@ impl Server {
     fn handle(&mut self, message: &str) {
         let source = unquoted(field(message, "src"));
         let body = field(message, "body");
+        self.is_usurping = unquoted(field(body, "type")) == "append" && has("usurps-briefly");
+        if self.is_usurping {
+            self.send("clock", r#""type":"set_timer","id":"step-down","after":0"#);
+        }
         match unquoted(field(body, "type")) {
             "init" => self.start(message),
             "members" => self.add_followers(field(body, "servers")),
@@ -133,6 +139,7 @@ impl Server {
             LEADER => ("leader", 1),
             BROKEN_FOLLOWER if shows("shares-term") => ("leader", 1),
             BROKEN_FOLLOWER if shows("usurps") => ("leader", 2),
+            BROKEN_FOLLOWER if self.is_usurping && shows("usurps-briefly") => ("leader", 2),
             _ => ("follower", 1),
         };
         let content = format!(r#""digest":"{}","length":{}"#, self.state.digest(), self.state.log.len());

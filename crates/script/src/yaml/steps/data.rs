@@ -1,9 +1,14 @@
 //! Converts the keys and values of a step, which may be any string.
 
+use splitbrain_core::base::Span;
+
 use crate::command::CommandInfo;
 use crate::parameter::Syntax;
 use crate::yaml::document::{Content, Node, Text};
 use crate::yaml::steps::StepWriter;
+
+/// The keyword before the time for which a claim must hold.
+pub(super) const FOR: &str = "for";
 
 impl<A> StepWriter<'_, A> {
     /// Appends a key or value.
@@ -12,7 +17,7 @@ impl<A> StepWriter<'_, A> {
     }
 
     /// Appends a list of the form `[get, CLIENT, KEY, ==, VALUE]`, or the like with `store` or `!=`. It may begin with
-    /// `not`, and go on with `within`, `every` and a message. Returns false if the list has another form.
+    /// `not`, and go on with `within`, `every`, `for` and a message. Returns false if the list has another form.
     pub(super) fn get_claim(&mut self, command: &CommandInfo, nodes: &[Node]) -> bool {
         let is = |index: usize, word: &str| {
             nodes.get(index).is_some_and(|node| matches!(&node.content, Content::Text(text) if text.text == word))
@@ -22,14 +27,16 @@ impl<A> StepWriter<'_, A> {
             return false;
         }
         let mut message = get + 5;
-        // As the last element, `every` is the message.
-        while is(message, "within") || is(message, "every") && message + 1 < nodes.len() {
+        // As the last element, `every` or `for` is the message.
+        while is(message, "within") || (is(message, "every") || is(message, FOR)) && message + 1 < nodes.len() {
             message += 2;
         }
         for (index, node) in nodes.iter().enumerate() {
             let syntax = match &node.content {
                 _ if index == get + 2 || index == get + 4 => Syntax::Datum,
-                Content::Text(text) if index == message && !text.text.starts_with('"') => Syntax::Text,
+                Content::Text(text) if index == message && !is_lasting(&text.text) && !text.text.starts_with('"') => {
+                    Syntax::Text
+                }
                 _ => Syntax::Phrase,
             };
             self.element(command, syntax, node);
@@ -51,6 +58,11 @@ pub(super) fn would_lose_text(text: &str) -> bool {
         previous = if is_escaped { '_' } else { character };
     }
     is_quoted
+}
+
+/// Returns whether an element of a list is `for DURATION`, which must not be taken for the message of a claim.
+pub(super) fn is_lasting(element: &str) -> bool {
+    element.split_once(' ').is_some_and(|(keyword, time)| keyword == FOR && time.parse::<Span>().is_ok())
 }
 
 /// Returns whether a claim has a key and a value, as that of a `get` does.

@@ -16,6 +16,9 @@ pub(super) fn advice_for_key(key: &str, known: &[&str]) -> Option<String> {
         "store" if is_expectation => "write `- expect: store s1 KEY == VALUE`",
         "chain" | "blockchain" if is_expectation => "write `- expect: chain s1 length == 3`",
         "leader" if is_expectation => "write `- expect: leader == s1`",
+        "term" | "ballot" if is_expectation => "write `- expect: term s1 >= 2`",
+        "messages" | "since" if is_expectation => "write `- expect: messages append s1 -> s2 >= 1`",
+        "duration" | "during" if is_expectation => "did you mean `for`?",
         "duration" if known.contains(&"time") => "did you mean `time`?",
         "duration" | "for" if !is_top_level && !is_expectation && !known.contains(&"for") => {
             "a fault lasts until a later step ends it: write `- wait: 3s`, and then `- heal`, `- restart: s1` or the like"

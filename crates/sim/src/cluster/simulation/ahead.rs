@@ -39,7 +39,7 @@ impl SimulatedCluster {
     /// Allows or forbids that nodes get inputs early, and returns whether it was allowed before. While it is allowed,
     /// the caller must execute all events of an instant before it gives a server any other input, or reads its log.
     pub fn let_nodes_work_ahead(&mut self, may_work_ahead: bool) -> bool {
-        let may_work_ahead = may_work_ahead && self.spawner.runs_nodes_in_parallel();
+        let may_work_ahead = may_work_ahead && !self.is_monitored && self.spawner.runs_nodes_in_parallel();
         std::mem::replace(&mut self.ahead.is_allowed, may_work_ahead)
     }
 
@@ -48,7 +48,7 @@ impl SimulatedCluster {
     pub(super) fn give_ahead(&mut self, next_key: EventKey, next: &QueuedEvent) -> Option<EventKey> {
         let goes_by_wall_clock = self.wall_clock.is_some();
         // A `when` command may give nodes other inputs as soon as its watch is triggered.
-        if !(goes_by_wall_clock || self.ahead.is_allowed) || !self.watches.is_empty() {
+        if !(goes_by_wall_clock || self.ahead.is_allowed) || !self.watches.is_empty() || self.is_monitored {
             return None;
         }
         // A step may take a port that the next step of another node must find taken.

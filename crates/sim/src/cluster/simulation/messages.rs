@@ -62,6 +62,9 @@ impl SimulatedCluster {
         let (from, to) = message.link();
         self.note_sent(&message)?;
         self.note_link_use((from, to), message.payload.kind());
+        if let Some(sent) = &mut self.sent_messages {
+            sent.note((from, to), message.payload.kind());
+        }
         // A member that was never started counts as dead, and so the message to it is lost.
         let is_started = self.nodes.contains_key(to) || self.endpoints.contains(to);
         if is_started {

@@ -15,6 +15,7 @@
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
+//! - `sent_messages.rs` counts messages by link and type.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
 //!   `sanitizers.rs` collects the reports of sanitizers.
@@ -62,6 +63,7 @@ mod program_ends;
 mod recovery;
 mod reruns;
 mod sanitizers;
+mod sent_messages;
 mod stall_log;
 mod startup_output;
 mod state;
@@ -81,6 +83,7 @@ pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
+pub use sent_messages::SentMessages;
 pub use state::SimulatedCluster;
 pub use watches::WatchId;
 

@@ -24,6 +24,7 @@ use crate::cluster::simulation::held::HeldMessages;
 use crate::cluster::simulation::link_usage::LinkUsage;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
+use crate::cluster::simulation::sent_messages::SentMessages;
 use crate::cluster::simulation::stall_log::StallLog;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
@@ -46,6 +47,8 @@ pub struct SimulatedCluster {
     pub may_have_disks: bool,
     /// Whether a check must know where the start-up output of programs ends.
     pub(crate) follows_startup_output: bool,
+    /// Whether a check reads the state of nodes after every event, so that no node may get an input early.
+    pub(crate) is_monitored: bool,
     /// The crashes at disk calls whose commands the script has not reached, in its order.
     pub(crate) crashes_at_calls: Vec<CrashAtCall>,
     /// The services that have started, for the names in messages.
@@ -69,6 +72,8 @@ pub struct SimulatedCluster {
     /// allowed.
     pub(super) members: BTreeSet<NodeName>,
     pub(super) counted: CountedMessages,
+    /// `None` unless a check will count messages.
+    pub(crate) sent_messages: Option<SentMessages>,
     pub(super) held: HeldMessages,
     pub(crate) endpoints: Endpoints,
     pub(crate) conduct: Conduct,

@@ -38,6 +38,11 @@ impl Command for Async {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        if experiment.settings.counts_since_operations
+            && let Some(sent) = &experiment.cluster.sent_messages
+        {
+            experiment.operations.earlier_messages.insert(self.name.clone(), sent.clone());
+        }
         if let Some(exec) = statement.nested().action.downcast::<Exec>() {
             let started = exec.start(experiment, statement.nested())?;
             experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));

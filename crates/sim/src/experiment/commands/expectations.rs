@@ -1,7 +1,11 @@
 //! `expect`, `!` and `must`: claims that must hold, and commands that must fail or succeed.
 //!
 //! A claim is checked only when all events of an instant have run, so that the next command finds the same state. With
-//! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
+//! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered. With
+//! `for`, the claim must then go on holding.
+
+mod lasting;
+mod message_counts;
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind};
@@ -23,6 +27,7 @@ use crate::experiment::commands::operations::{
     await_answer, await_answer_until, misquoted_word, submit, value_in_words,
 };
 use crate::experiment::commands::programs::{SHORTEN_OUTPUT, detect_leader, run_at};
+use crate::experiment::commands::verification::Verify;
 use crate::experiment::execution::{advance_or_idle, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
@@ -33,7 +38,7 @@ use crate::experiment::state::{
 };
 
 /// The forms of a condition, each with its meaning.
-pub const CONDITIONS: [(&str, &str); 14] = [
+pub const CONDITIONS: [(&str, &str); 17] = [
     ("get C KEY == VALUE", "a get by client C returns VALUE, or an error such as ERR_KEY"),
     ("store SERVERS KEY == VALUE", "each server's own store has VALUE; a missing key has ERR_KEY"),
     ("stores equal [SERVERS]", "all live servers, or these, have the same store"),
@@ -42,6 +47,13 @@ pub const CONDITIONS: [(&str, &str); 14] = [
     ("chain A prefix-of B", "the blockchain of B begins with that of A"),
     ("leader == S", "S is the leader; S may be a name from `let`"),
     ("leader count == N", "N servers claim to be leader"),
+    ("term SERVERS == N", "each server is in term N (Raft), or has promised ballot N (Multi-Paxos, from 0)"),
+    ("term leader == N", "there is a leader, and that is its term or ballot; the leader may change meanwhile"),
+    (
+        "messages [TYPE] [A [->] B] == N [since NAME]",
+        "N such messages were sent, including lost ones; the count begins when the `async` operation NAME began, or \
+         else at this check if it has `within` or `for`, or else at the start of the run",
+    ),
     ("alive SERVERS", "each server is alive"),
     ("answered NAME", "the `async` operation NAME has a response, which may be an error"),
     ("exec NODES \"COMMAND\" == TEXT", "the command's standard output is TEXT on each node"),
@@ -57,11 +69,12 @@ pub const CONDITIONS: [(&str, &str); 14] = [
 const MIN_INTERVAL: Span = Span::milliseconds(1);
 
 arguments! {
-    /// `expect [not] CONDITION [within TIME [every INTERVAL]] ["MESSAGE"]`
+    /// `expect [not] CONDITION [within TIME [every INTERVAL]] [for DURATION] ["MESSAGE"]`
     pub struct Expect {
         that: Expectation,
         time: Option<Duration> => behind("within"),
         interval: Option<Duration> => behind_with("every", "within"),
+        duration: Option<Duration> => behind("for"),
         message: Option<Text> => at_end(),
     }
 }
@@ -81,6 +94,9 @@ impl Command for Expect {
                       commands they skip dead servers, so add `expect alive all` if none may be dead. A check of no \
                       server fails, and so does one of the store or chain of a paused server, or of a dead one that \
                       you name.\n\n\
+                      With `for DURATION`, the condition must also hold after every event during that time, which \
+                      begins once `within` has seen it hold. `for` does not apply to `get`, `exec` and `outputs equal`, \
+                      and needs `not` with `answered`, `output` and `exit`.\n\n\
                       `not` negates the condition, node by node if it says \"each\"; `not output` and `not exit` must hold for the \
                       whole TIME. `!=` in place of `==` does the same, except that `leader != S` also requires a leader. \
                       Numbers can also be compared with `<`, `<=`, `>` and `>=`. In place of `== TEXT`, you can write \
@@ -90,6 +106,9 @@ impl Command for Expect {
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
                 "expectations/within-waits-no-longer-than-it-must",
+                "expectations/a-new-leader-has-a-greater-term",
+                "expectations/messages-are-counted-by-type-and-link",
+                "expectations/a-condition-holds-for-a-time",
             ],
             is_check: true,
             ..CommandInfo::default()
@@ -103,6 +122,10 @@ impl Command for Expect {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.compares_outputs |= matches!(self.that.claim, Claim::OutputsEqual(_));
+        if let Claim::Messages(messages) = &self.that.claim {
+            settings.counts_messages = true;
+            settings.counts_since_operations |= messages.since.is_some();
+        }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -118,19 +141,32 @@ impl Command for Expect {
                 return Some(error.help(format!("the interval must be at least {MIN_INTERVAL}, and less than {time}")));
             }
         }
+        if let Some(duration) = self.duration
+            && let Some(error) = lasting::argument_error(&self.that, self.time, duration, place)
+        {
+            return Some(error);
+        }
         // `alive majority` reads as "some majority is alive", but would pass or fail by chance.
         let is_side = |role: &Role| matches!(role, Role::Majority | Role::Minority);
-        if is_about_each(&self.that.claim)
-            && let Some(role) = self.that.claim.targets().iter().flat_map(Target::roles).find(is_side)
-        {
+        let side = match &self.that.claim {
+            Claim::Messages(messages) => messages.ends().flat_map(Target::roles).find(is_side),
+            claim if is_about_each(claim) => claim.targets().iter().flat_map(Target::roles).find(is_side),
+            _ => None,
+        };
+        if let Some(role) = side {
             let role = role.word();
             let error = Diagnostic::new(format!("`{role}` would choose new servers at random for this check"), place);
             return Some(
                 error.help(format!("write `let side = {role}` before the fault, and use `side` or `all except side`")),
             );
         }
-        let Claim::Exec { command: (_, words), .. } = &self.that.claim else { return None };
-        misspelt(words, place)
+        match &self.that.claim {
+            Claim::Exec { command: (_, words), .. } => misspelt(words, place),
+            Claim::Messages(messages) => {
+                message_counts::argument_error(messages, self.that.sense, self.time, self.duration, place)
+            }
+            _ => None,
+        }
     }
 
     fn facts(&self) -> CommandFacts<'_> {
@@ -141,16 +177,27 @@ impl Command for Expect {
             | Claim::Prefix(_)
             | Claim::Store { .. }
             | Claim::ChainLength(..) => NodeNeeds::NODE_PROTOCOL,
-            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) | Claim::Alive(_) | Claim::Answered(_) => {
-                NodeNeeds::NONE
-            }
+            Claim::Messages(_)
+            | Claim::Term(..)
+            | Claim::LeaderTerm(_)
+            | Claim::LeaderCount(_)
+            | Claim::Leader(_)
+            | Claim::OtherLeader(_)
+            | Claim::Alive(_)
+            | Claim::Answered(_) => NodeNeeds::NONE,
             Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
+        };
+        let leader_use = match &self.that.claim {
+            Claim::Term(..) | Claim::LeaderTerm(_) => Some(LeaderUse::Term),
+            claim if !claim.is_about_leaders() => None,
+            _ if self.duration.is_some() => Some(LeaderUse::LastingExpectation),
+            _ => Some(LeaderUse::Expectation),
         };
         CommandFacts {
             needs,
             claim: Some(&self.that.claim),
             may_precede_expected_exit: true,
-            leader_use: self.that.claim.is_about_leaders().then_some(LeaderUse::Expectation),
+            leader_use,
             ..CommandFacts::default()
         }
     }
@@ -171,9 +218,12 @@ impl Command for MustFail {
                       example, you cannot kill a dead server or cut a link that is already cut. A command that names \
                       several servers fails unless it can be applied to all of them. `stabilize` fails if the servers \
                       do not converge. When the command fails as expected, its output and its warning are suppressed. \
-                      The result appears only in the transcript (the run's event log).",
+                      The result appears only in the transcript (the run's event log).\n\n\
+                      `! verify CHECK` passes only if the check finds a violation, and `! verify all` if one of its \
+                      checks does. If there is nothing to check, or a fault could explain the violation, the run is \
+                      undecided (exit code 5).",
             example: "! put c1 x 1",
-            scripts: &["expectations/a-command-must-fail-each-in-its-way"],
+            scripts: &["expectations/a-command-must-fail-each-in-its-way", "verify/gossip-is-not-linearizable"],
             nested: Some(Nested::Fallible),
             is_check: true,
             ..CommandInfo::default()
@@ -181,9 +231,12 @@ impl Command for MustFail {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let command = statement.nested();
+        if let Some(verify) = command.action.downcast::<Verify>() {
+            return verify.expect_violation(experiment, command);
+        }
         // It has failed if it was refused, if a client got an `ERR_` or no answer, or if it led to a finding. Its later
         // effects, and those of other commands, do not count.
-        let command = statement.nested();
         experiment.reports.expected_failure =
             Some(ExpectedFailure { phase: command.command.phase, ..Default::default() });
         let result = execute(experiment, command).and_then(|()| handle_node_exits(experiment));
@@ -238,9 +291,9 @@ impl Command for MustSucceed {
     }
 }
 
-/// Checks a claim now, or repeatedly until the time `within` is over. If it fails, the finding begins with `message`.
+/// Checks a claim now, or repeatedly until the time `within` is over, and then during the time after `for`.
 fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) -> Result<CheckOutcome, RunError> {
-    let Expect { that: expectation, time: within, interval, message } = command;
+    let Expect { that: expectation, time: within, interval, duration, .. } = command;
     let Expectation { sense, claim, .. } = expectation;
     if let Some(name) = empty_name(experiment, claim) {
         return Ok(CheckOutcome::no_evidence(format!("`expect` checks nothing, because `{name}` names no server")));
@@ -267,7 +320,11 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
             let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
             paused = first_paused(experiment, &nodes);
             examined_nodes = nodes.len();
-            check_output(experiment, &nodes, output, *sense, deadline)?
+            let begin = experiment.cluster.now();
+            // A forbidden output is watched until the deadline in any case.
+            let end = duration.map(|duration| begin + duration).or(deadline);
+            let result = check_output(experiment, &nodes, output, *sense, end)?;
+            if duration.is_some() { lasting::with_time(result, begin, experiment.cluster.now()) } else { result }
         }
         Claim::OutputsEqual(targets) => {
             let mut servers = resolve_targets(experiment, statement, targets, SimulatedCluster::runs_program)?;
@@ -281,28 +338,44 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         Claim::Exit(nodes) => {
             let nodes = resolve_targets(experiment, statement, nodes, |_, _| true)?;
             examined_nodes = nodes.len();
-            check_exit(experiment, &nodes, *sense, deadline)?
+            match duration {
+                Some(duration) => lasting::watch_programs(experiment, &nodes, *duration)?,
+                None => check_exit(experiment, &nodes, *sense, deadline)?,
+            }
+        }
+        Claim::Messages(messages) => {
+            examined_nodes = experiment.servers.len();
+            message_counts::check_messages(experiment, statement, messages, wanted, deadline, *duration)?
         }
         claim => {
             let servers = servers_of_claim(experiment, statement, claim)?;
-            if await_claim(experiment, claim, servers.as_deref(), wanted, deadline)? {
+            let Some(result) = check_state(experiment, claim, servers.as_deref(), wanted, deadline, *duration)? else {
                 // The script expects that this operation has no answer, so the end of the run does not report it.
                 if let (Claim::Answered(name), ClaimSense::HoldsNot) = (claim, sense) {
                     experiment.operations.expected_unanswered.insert(name.clone());
                 }
                 return describe_held_claim(experiment, claim, servers.as_deref());
-            }
+            };
             examined_nodes = servers.as_ref().map_or(experiment.servers.len(), Vec::len);
             if !matches!(claim, Claim::Alive(_)) {
                 paused = first_paused(experiment, servers.as_deref().unwrap_or_default());
             }
-            // `await_claim` knows only that the claim failed. The finding needs the state that decided this.
-            check_claim(experiment, claim, servers.as_deref())?
+            result
         }
     };
     if result.holds == Some(wanted) {
         return Ok(CheckOutcome::held_for(examined_nodes, "node"));
     }
+    describe_failure(experiment, command, result, paused)
+}
+
+/// Returns the outcome of a claim that does not have the wanted value. `paused` is a paused node that it names.
+fn describe_failure(
+    experiment: &mut Experiment,
+    Expect { that: expectation, time: within, duration, message, .. }: &Expect,
+    result: CheckResult,
+    paused: Option<NodeName>,
+) -> Result<CheckOutcome, RunError> {
     // An exit is the more likely cause, so it comes first.
     report_held_exits(experiment)?;
     if let Some(kind) = result.gap
@@ -312,16 +385,17 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
         return Ok(CheckOutcome::Undecided(UndecidedCause::new(kind, message)));
     }
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
+    let duration = duration.map_or_else(String::new, |duration| format!(" for {duration}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let found = result.found;
     if experiment.cluster.has_crashed_early() {
-        let expected = experiment.render(format_args!("{expectation}{within}"));
+        let expected = experiment.render(format_args!("{expectation}{within}{duration}"));
         return Ok(CommandFailure::Unexpected(message.clone(), expected, found).into());
     }
-    let expected = format!("{expectation}{within}");
+    let expected = format!("{expectation}{within}{duration}");
     let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
-    let has_elections = claim.is_about_leaders() && experiment.settings.leader_command.is_none();
+    let has_elections = expectation.claim.is_about_leaders() && experiment.settings.leader_command.is_none();
     let hint = match paused {
         _ if has_elections => experiment.settings.timeout_hint().unwrap_or_default(),
         Some(node) => experiment
@@ -385,7 +459,7 @@ fn empty_name<'c>(experiment: &Experiment, claim: &'c Claim) -> Option<&'c str> 
 
 /// Returns whether a claim must hold for each of its servers on its own.
 fn is_about_each(claim: &Claim) -> bool {
-    matches!(claim, Claim::Alive(_) | Claim::Store { .. } | Claim::ChainLength(..))
+    matches!(claim, Claim::Alive(_) | Claim::Store { .. } | Claim::ChainLength(..) | Claim::Term(..))
 }
 
 /// Returns the servers that a claim names. Returns `None` if it names none.
@@ -411,6 +485,28 @@ fn servers_of_claim(
         servers.dedup();
     }
     Ok(Some(servers))
+}
+
+/// Checks a claim about state, which must have the wanted value by `deadline`, and then for `duration`. Returns the
+/// result that refutes this, if there is one.
+fn check_state(
+    experiment: &mut Experiment,
+    claim: &Claim,
+    servers: Option<&[NodeName]>,
+    wanted: bool,
+    deadline: Option<Time>,
+    duration: Option<Span>,
+) -> Result<Option<CheckResult>, RunError> {
+    if await_claim(experiment, claim, servers, wanted, deadline)? {
+        return duration
+            .map_or(Ok(None), |duration| lasting::watch_claim(experiment, claim, servers, wanted, duration));
+    }
+    // `await_claim` knows only that the claim failed. The finding needs the state that decided this.
+    let mut result = check_claim(experiment, claim, servers)?;
+    if duration.is_some() && deadline.is_none() && result.gap.is_none() {
+        result.found += "; the condition must hold from the start, unless `within TIME` waits for it";
+    }
+    Ok(Some(result))
 }
 
 /// Lets time pass until a claim holds, or, if `wanted` is false, until it does not hold; at most until `deadline`.

@@ -8,6 +8,7 @@ mod availability;
 mod chains;
 mod durability;
 mod events;
+mod negation;
 mod recovery;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
@@ -167,6 +168,9 @@ const MESSAGES: &str = "messages";
 /// The name of all checks that servers promise to pass.
 const ALL: &str = "all";
 
+/// Why nothing can be checked in a run without evidence.
+const NO_HISTORY: &str = "no history was recorded, because the script did not contain `verify` when the run started";
+
 arguments! {
     /// `verify CHECK`
     pub struct Verify { check: WantedChecks }
@@ -204,7 +208,8 @@ impl Command for Verify {
                       `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
                       network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \
-                      its own (`verify/C` for client C). Both operations must complete within 20 election timeouts.",
+                      its own (`verify/C` for client C). Both operations must complete within 20 election timeouts. To \
+                      assert that a property is violated, write `! verify CHECK`.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
             scripts: &[
@@ -214,6 +219,7 @@ impl Command for Verify {
                 "verify/gossip-keeps-its-promises-across-a-partition",
             ],
             is_check: true,
+            can_be_negated: true,
             ..CommandInfo::default()
         }
     }
@@ -221,8 +227,7 @@ impl Command for Verify {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
         let Some(evidence) = experiment.evidence.clone() else {
-            let text = "no history was recorded, because the script did not contain `verify` when the run started";
-            return conclude(experiment, "verify", Judgment::inconclusive(text));
+            return conclude(experiment, "verify", Judgment::inconclusive(NO_HISTORY));
         };
         match self.check {
             WantedChecks::One(check) => verify_one(experiment, &evidence, check),
@@ -237,6 +242,14 @@ impl Command for Verify {
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
+}
+
+/// Returns the checks of `verify all`.
+fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
+    let Settings { server_program, promises, .. } = &experiment.settings;
+    let is_promised =
+        |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(server_program));
+    CHECKS.iter().filter(is_promised).collect()
 }
 
 fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {

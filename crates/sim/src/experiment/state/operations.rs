@@ -8,7 +8,7 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::store::{Operation, WrittenValues};
 use splitbrain_core::wire::Completion;
 
-use crate::cluster::{OperationId, RunError, SimulatedCluster};
+use crate::cluster::{OperationId, RunError, SentMessages, SimulatedCluster};
 use crate::experiment::state::StartedCommands;
 
 /// An operation of a client, with the command that asked for it.
@@ -56,6 +56,8 @@ pub struct PendingOperations {
     submitted: u64,
     clients: BTreeMap<NodeName, ClientQueue>,
     completed: BTreeMap<OperationTicket, Completion>,
+    /// For each name from `async`, the messages that had been sent when its operation began, if a check needs them.
+    pub earlier_messages: BTreeMap<String, SentMessages>,
     /// The keys and values of successful writes. If an operation fails, they show whether the script confuses values
     /// that look alike, such as `1` and `'1'`.
     pub written: WrittenValues,

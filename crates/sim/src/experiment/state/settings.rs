@@ -41,6 +41,10 @@ pub struct Settings {
     pub wants_evidence: bool,
     /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
     pub compares_outputs: bool,
+    /// Whether a command counts messages, so that they must be counted from the beginning.
+    pub counts_messages: bool,
+    /// Whether a command counts messages since an operation, so that each `async` must keep the counts.
+    pub counts_since_operations: bool,
     /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
     pub promises: BTreeMap<&'static str, bool>,
     /// The option `timeout` of `cluster`.

@@ -10,7 +10,7 @@ use splitbrain_core::wording::RunWarning;
 use crate::cluster::RunError;
 use crate::experiment::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::experiment::commands::verification::{
-    ALL, CHECKS, Judgment, MESSAGES, RunCheck, cause_in_transcript, conclude, verdict_line,
+    ALL, Judgment, MESSAGES, RunCheck, cause_in_transcript, conclude, promised_checks, verdict_line,
 };
 use crate::experiment::state::{CheckOutcome, Evidence, Experiment, UndecidedCause};
 
@@ -27,8 +27,7 @@ struct Results {
 pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
     let promises = &experiment.settings.promises;
-    let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
-    let checks: Vec<_> = CHECKS.iter().filter(is_promised).collect();
+    let checks = promised_checks(experiment);
     // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
     let wants_servers_checked = promises.get(MESSAGES) != Some(&true) && checks.len() > 1;
     // This is noted before `progress` adds operations of its own.
