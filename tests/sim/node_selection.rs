@@ -6,6 +6,7 @@ use splitbrain_script::{Notation, Source, Syntax, print};
 use splitbrain_sim::experiment::{TABLE, parse_checked};
 use test_needs::needs;
 
+use crate::golden::folder::Folder;
 use crate::support::binary::{Run, golden};
 
 const FRESH: &str = "cluster servers=5 clients=2 protocol=raft\n";
@@ -221,6 +222,24 @@ fn roles_wait_until_the_command_of_role_succeeds() {
 }
 
 #[test]
+fn a_program_that_reports_its_role_is_awaited_too() {
+    let program = format!("run \"{} --protocol raft\" agreement consensus", env!("CARGO_BIN_EXE_server"));
+    let script = format!("{program}\ncluster servers=3\nlet old = leader\nkill old\nexpect not alive old\n");
+    let output = Run::start(&["--deny-warnings"], script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+}
+
+#[test]
+fn exclusions_can_be_written_in_yaml() {
+    let steps = "steps:\n- let: old = leader\n- let: {name: rest, servers: all except old}\n\
+                 - partition: [[old], [c1, all except old]]\n- snapshot: {name: end, of: all except rest}\n\
+                 - crash: [all, except, rest]\n- expect: not alive old\n- expect: alive rest\n";
+    let folder = Folder::with(&[("a.yaml", &format!("cluster: {{servers: 3, clients: 1, protocol: raft}}\n{steps}"))]);
+    let output = Run::start_in(folder.path(), &["scripts/a.yaml"], "").end();
+    assert!(output.status.success(), "{}", golden(&output));
+}
+
+#[test]
 fn a_role_before_except_chooses_among_the_other_servers() {
     for seed in 1..=10 {
         let lines = "let old = leader\ncrash random except old\nlet big = majority\nlet small = all except big\n\
@@ -256,7 +275,9 @@ fn errors_and_warnings_show_the_correction() {
             error("crash all except", "between two lists"),
             error("cut * except s1 s2", "between two lists"),
             error("crash all except olld", "did you mean `old`?"),
-            error("crash all except c1", "c1"),
+            error("partition old | all except old c1", "write it first: `c1,all except s1`"),
+            error("partition old | rest", "use `except`"),
+            error("crash all but old", "use `except`"),
             error("expect alive all except majority", "`all except side`"),
             error("call followers {\"type\":\"read\"}", "does not name a single server"),
             error("put old a 1", "needs a client"),
@@ -268,6 +289,7 @@ fn errors_and_warnings_show_the_correction() {
     let overlaps = [
         ("let big = majority\nlet small = minority", Verdict::Passed, "write `all except big`"),
         ("isolate majority\ncrash minority", Verdict::Passed, "use `side` and `all except side`"),
+        ("partition majority | minority\ncrash minority", Verdict::Passed, "`all except NAME` stands for the other"),
     ];
     assert_cases(FRESH, &overlaps);
 }

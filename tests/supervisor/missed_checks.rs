@@ -158,7 +158,12 @@ fn a_snapshot_needs_state_or_output() {
     );
     project.check_all(
         "cluster servers=1 protocol=raft\n",
-        &[("snapshot a", 0), ("kill s1\nsnapshot a", 0), ("snapshot a of=leader", 5), ("snapshot a parts=output", 5)],
+        &[
+            ("snapshot a", 0),
+            ("kill s1\nsnapshot a", 0),
+            ("kill s1\nsnapshot a of=leader", 5),
+            ("snapshot a parts=output", 5),
+        ],
     );
 }
 

@@ -4,6 +4,7 @@ use splitbrain_core::base::NodeKind;
 use splitbrain_core::base::identity::parse_number;
 
 use crate::arguments::reader::{ArgumentReader, SpacedList};
+use crate::names::NodeId;
 use crate::reference::{EXCEPT, Exclusion, Target};
 use crate::words::{Word, WordForm};
 
@@ -37,6 +38,11 @@ impl<'r> ArgumentReader<'r> {
     /// Parses nodes of the kind `wanted`, or of any kind. All words after an `except` are excluded.
     pub(super) fn targets(&mut self, wanted: Option<NodeKind>, words: &[Word<'r>]) -> Option<Vec<Target>> {
         let Some(at) = self.find_except(words) else { return self.each_target(wanted, words) };
+        let is_client = |word: &&Word<'_>| NodeId::of(word.text).is_some_and(|id| id.kind == Some(NodeKind::Client));
+        if let Some(client) = words[at + 1..].iter().find(is_client) {
+            let label = format!("only servers can; to add a client, write it first: `{},all except s1`", client.text);
+            return self.refuse(client, "cannot follow `except`", label);
+        }
         let earlier_selectors = self.parsed.selectors.len();
         let candidates = self.each_target(wanted, &words[..at]);
         let excluded = self.each_target(Some(NodeKind::Server), &words[at + 1..]);
@@ -65,9 +71,11 @@ impl<'r> ArgumentReader<'r> {
     /// Looks for further nodes after the elements of a list.
     fn find_spaced_list(&self, list: &[Word<'r>]) -> Option<SpacedList> {
         let (first, last) = (list.first()?, list.last()?);
-        // After `s1`, a number is more likely a time or a factor.
-        let is_number = |word: &Word<'_>| parse_number(word.text).is_some();
-        let is_node = |word: &Word<'_>| self.known.are_targets(word.text) && (is_number(last) || !is_number(word));
+        let is_node = |word: &Word<'_>| match parse_number(word.text) {
+            // After `s1`, a number is more likely a time or a factor.
+            Some(number) => parse_number(last.text).is_some() && self.known.nodes.iter().any(|it| it.number == number),
+            None => self.known.are_targets(word.text),
+        };
         let mut ahead = self.words.clone();
         let next = ahead.next(WordForm::Plain).filter(|word| self.console.is_none() && is_node(word))?;
         let mut corrected = format!("{},{}", &self.line.text[first.range.start..last.range.end], next.text);

@@ -15,9 +15,12 @@ use crate::directives::leading_name;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest;
-use crate::parameter::{ArgumentPosition, Parameter};
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::reference::SourceSpan;
 use crate::words::{SEPARATORS, Word, WordError};
+
+/// The words with which users try to select the other servers.
+const GUESSES_FOR_EXCEPT: [&str; 5] = ["rest", "others", "but", "without", "minus"];
 
 impl ArgumentReader<'_> {
     /// Reports the error that `make` returns for these bytes of the line. The usage of the command is appended to its
@@ -40,6 +43,16 @@ impl ArgumentReader<'_> {
             return Some(format!("separate several nodes with commas and no spaces: `{}`", list.corrected));
         }
         let marked = self.line.text.get(range)?;
+        let takes_list = |parameter: &Parameter| {
+            matches!(
+                parameter.syntax,
+                Syntax::Nodes | Syntax::Links | Syntax::Messages | Syntax::Groups | Syntax::Claim
+            )
+        };
+        let may_exclude = self.console.is_none() && self.command.parameters.iter().any(takes_list);
+        if may_exclude && GUESSES_FOR_EXCEPT.contains(&marked) {
+            return Some("to select the other servers, use `except`, as in `all except s1,s2`".to_owned());
+        }
         let mut names = marked.split('$').skip(1).map(|rest| leading_name(rest.trim_start_matches('{')));
         if let Some(name) = names.find(|name| self.known.servers.contains_key(*name)) {
             return Some(format!(

@@ -296,7 +296,11 @@ fn describe_contradiction(old: &RoleChoice, new: &RoleChoice, how: Contradiction
         Contradiction::OtherServers => {
             let role = old.role.word();
             let remedy = format!("if you mean those, write `let NAME = {role}` before the earlier line, and use NAME");
-            let others = if old.role == Role::Follower { "; `followers` stands for all live ones" } else { "" };
+            let others = match old.role {
+                Role::Follower => "; `followers` stands for all live ones",
+                Role::Majority | Role::Minority => "; `all except NAME` stands for the other side",
+                Role::All | Role::Random | Role::Leader | Role::Followers => "",
+            };
             format!("{now}, and is not {before}; {remedy}{others}")
         }
         Contradiction::Overlap => {
