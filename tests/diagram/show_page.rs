@@ -169,7 +169,7 @@ fn a_number_is_found_where_it_is_a_value() {
     let seen = seen_of(LOST_ELEMENTS, &[], driver);
     let found = seen["found"].as_array().expect("a list");
     assert!(found.len() >= 2, "{seen:#}");
-    assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on 6 6"))), "{seen:#}");
+    assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on item=6 6"))), "{seen:#}");
 }
 
 #[needs("chromium|chromium-browser|google-chrome", namespaces)]

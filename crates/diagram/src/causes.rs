@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Exhibit, LostElement, is_heartbeat};
 
-use crate::words::body_in_words;
+use crate::labels::values_in_words;
 use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint, TimedOutcome};
 
 /// The past of an answer, as indices into the diagram.
@@ -165,7 +165,7 @@ impl DrawnFinding {
 fn carries(message: &DrawnMessage, values: &[&str]) -> bool {
     // Most messages are ruled out before they are parsed.
     values.iter().all(|value| message.body.contains(value)) && {
-        let body = body_in_words("", &message.body);
+        let body = values_in_words(&message.body);
         values.iter().all(|value| words(&body).any(|word| word == *value))
     }
 }

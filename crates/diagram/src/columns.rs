@@ -10,7 +10,8 @@ use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::trace::is_heartbeat;
 
 use crate::causes::past;
-use crate::words::{body_in_words, changes_in_words, fitted, in_rows, lost_because, padded, visible};
+use crate::labels::body_in_words;
+use crate::words::{changes_in_words, fitted, in_rows, lost_because, padded, visible};
 use crate::{
     Cause, DISK_CALL_TYPE, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind,
     TimePoint, TimedOutcome,

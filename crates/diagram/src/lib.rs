@@ -21,6 +21,7 @@ mod drawing;
 mod faults;
 mod findings;
 mod html;
+mod labels;
 mod merged_log;
 mod packets;
 mod page;

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `end`, `missing` | the time of the last event, why the diagram is incomplete |
 //! | `term`, `bookkeeping` | the word for a term, the fields of messages that arrows do not show |
+//! | `unnamed`, `shownOnce` | the fields that arrows show without their names, and those that they do not repeat |
 //! | `nodes` | name, kind: `server`, `client`, `service`; for a member of a named service, its label |
 //! | `types` | the types of messages |
 //! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
@@ -41,8 +42,8 @@ use splitbrain_core::wire::{ServerRole, StateChange};
 use crate::causes::{lost_effects, past};
 use crate::columns::{View, message_types};
 use crate::html::{document, escaped};
+use crate::labels::{BOOKKEEPING, SHOWN_ONCE, UNNAMED};
 use crate::merged_log::merged_log;
-use crate::words::BOOKKEEPING;
 use crate::{
     Cause, Diagram, DrawnFinding, DrawnOperation, Fate, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline,
 };
@@ -200,6 +201,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
     let mut head = explanations(diagram, view, &sent);
     (head["end"], head["missing"], head["types"]) = (json!(diagram.end), json!(diagram.missing), json!(types));
     (head["term"], head["bookkeeping"]) = (json!(diagram.word_for_term()), json!(BOOKKEEPING));
+    (head["unnamed"], head["shownOnce"]) = (json!(UNNAMED), json!(SHOWN_ONCE));
     head["restarted"] = json!(RESTARTED);
     // The tables are written as text, and follow within the same object.
     let mut data = head.to_string();

@@ -13,7 +13,8 @@ use splitbrain_core::base::{NodeName, decimal};
 
 use crate::columns::View;
 use crate::html::escaped;
-use crate::words::{body_in_words, clipped, in_rows};
+use crate::labels::body_in_words;
+use crate::words::{clipped, in_rows};
 use crate::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 
 /// The greatest height of a picture, in pixels. Nobody finds anything in a higher one, and viewers fail to draw it.

@@ -1,8 +1,7 @@
-//! The words in which all views of a run show messages and changes, and how texts are fitted into a width.
+//! The words in which all views of a run show changes, and how texts are fitted into a width.
 
-use serde_json::Value as Json;
+use splitbrain_core::base::is_printable;
 use splitbrain_core::base::wrap::wrapped_line;
-use splitbrain_core::base::{NodeName, is_printable};
 use splitbrain_core::wire::{StateChange, printed};
 
 /// Returns a string for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
@@ -16,63 +15,6 @@ pub(super) fn changes_in_words(changes: &StateChange, term: &str) -> Vec<String>
         format!("= {}", visible(&entry))
     });
     (!status.is_empty()).then(|| status.join(" ")).into_iter().chain(store).collect()
-}
-
-/// The fields of messages that only number, address or verify the others. They are not shown.
-pub(super) const BOOKKEEPING: [&str; 16] = [
-    "type",
-    "msg_id",
-    "in_reply_to",
-    "session",
-    "sequence",
-    "incarnation",
-    "clock",
-    "stamp",
-    "request",
-    "client",
-    "nonce",
-    "previous",
-    "hash",
-    "round",
-    "more",
-    "src",
-];
-
-/// Returns the type of a message, followed by the values in its body, except those that are not shown.
-pub(super) fn body_in_words(kind: &str, body: &str) -> String {
-    fn add(words: &mut Vec<String>, value: &Json) {
-        match value {
-            Json::Null => {}
-            Json::Array(items) => {
-                for item in items {
-                    add(words, item);
-                }
-            }
-            Json::Object(fields) => {
-                let fields = fields.iter().filter(|(name, _)| !BOOKKEEPING.contains(&name.as_str()));
-                for (name, value) in fields {
-                    // A name that is a node or a number is data itself, as in a topology.
-                    if name.parse::<u64>().is_ok()
-                        || name.contains(|c: char| c.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
-                    {
-                        words.push(format!("{name}:"));
-                    }
-                    match value {
-                        // `true` says nothing without its name.
-                        Json::Bool(value) => words.push(format!("{name}={value}")),
-                        _ => add(words, value),
-                    }
-                }
-            }
-            Json::String(text) => words.push(text.clone()),
-            Json::Bool(_) | Json::Number(_) => words.push(value.to_string()),
-        }
-    }
-    let mut words = vec![kind.to_owned()];
-    if let Ok(body) = serde_json::from_str(body) {
-        add(&mut words, &body);
-    }
-    visible(&words.join(" "))
 }
 
 /// Returns untrusted text with its control characters and direction marks escaped. Otherwise the text could

@@ -131,26 +131,28 @@ function firstAtLeast(list, value) {
   return low;
 }
 
-// The values in the body of a message, without the fields that only number or address it; at most `most` characters of them.
+// The values in the body of a message with their names, by the rules of labels.rs; at most `most` characters of them.
 // Tokens stay as they are written: a parser would round large numbers.
 function valuesOf(body, most = Infinity) {
-  const tokens = /("(?:[^"\\]|\\.)*"|[^\s{}[\],:"]+)(\s*:)?|([{}[\]])/g;
+  const tokens = /("(?:[^"\\]|\\.)*"|[^\s{}[\],:"]+)(\s*:)?|([{}[\]])/g, seen = new Set();
   let text = "", name = "", depth = 0, skipped; // `skipped` is the depth of the field that is being left out
   for (let match; text.length <= most && (match = tokens.exec(body)); ) {
     const [, token, isName, bracket] = match, word = token?.[0] === '"' ? token.slice(1, -1) : token;
-    if (isName || bracket) name = isName ? `${word}=` : "";
     if (bracket) depth += "{[".includes(bracket) ? 1 : -1;
     if (skipped !== undefined) skipped = depth === skipped && !isName ? undefined : skipped;
-    else if (isName && (run.bookkeeping.includes(word) || (depth > 1 && NAMED_FIELDS.has(word)))) skipped = depth;
-    else if (isName) text += /^[scn]?\d+$/.test(word) ? ` ${word}:` : NAMED_FIELDS.has(word) ? ` ${word}` : "";
-    else if (token === "true" || token === "false") text += ` ${name}${token}`;
-    else if (token !== undefined && token !== "null") text += ` ${word}`;
+    else if (isName && (run.bookkeeping.includes(word) || seen.has(word))) skipped = depth;
+    else if (isName) {
+      const isData = /^[scn]?\d+$/.test(word);
+      if (run.shownOnce.includes(word)) seen.add(word);
+      if (isData) text += ` ${word}:`;
+      if (word !== "number" || name === "") name = isData || run.unnamed.includes(word) ? "" : `${word}=`;
+    } else if (!bracket || "}]".includes(bracket)) {
+      if (!bracket && token !== "null") text += ` ${name}${word}`;
+      name = "";
+    }
   }
   return text.length > most ? `${text.slice(0, most).replace(/(?<=.{8}) [^ ]*$/, "")} …` : text;
 }
-
-// The fields whose numbers are not understood without their names. Within entries of a log they only repeat.
-const NAMED_FIELDS = new Set(["term", "ballot"]);
 
 // ---- Causes ---------------------------------------------------------------------------------------------------------------
 

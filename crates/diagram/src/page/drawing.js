@@ -308,7 +308,7 @@ function drawLosses(lost) {
 }
 
 // The most labels of messages, and the most characters of the values in one.
-const MOST_LABELS = 120, LABEL_LETTERS = 22;
+const MOST_LABELS = 120, LABEL_LETTERS = 26;
 
 // Whether a box on the screen covers no label.
 const isFree = (box) => view.labels.every((other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1]);
@@ -438,7 +438,8 @@ function drawScript(first, last) {
   for (const [time, place] of places.flat()) {
     if (unplaced > 200) break;
     const [, , kind, text] = run.notes[place];
-    const words = (kind > WARNING ? "✗ " : "") + visibleText(text.split("\n")[0]);
+    // The verdict says what has failed.
+    const words = kind > WARNING ? "✗ failed" : visibleText(text.split("\n")[0]);
     const label = view.isDown ? rowsBesideLine(words, firstLane()) : undefined;
     const length = label ? LINE * label.rows.length : Math.min(room, context.measureText(words).width) + 12;
     const row = rows.findIndex((taken) => taken.every(([start, end]) => time + length <= start || time >= end));

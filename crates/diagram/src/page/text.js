@@ -113,7 +113,9 @@ function sentence(item) {
 // All about an item, for a person who points at it.
 function describe(item) {
   const place = placeOf(item);
-  const parts = [make("h3", { class: "text" }, visibleText(sentence(item)))];
+  // The verdict says what the first failure is.
+  const isVerdict = kindOf(item) === A_NOTE && eventOf(item) === run.findings[0]?.event && run.notes[place][NOTE_KIND] > WARNING;
+  const parts = [make("h3", { class: "text" }, isVerdict ? "The failure" : visibleText(sentence(item)))];
   const line = (text, kind = "faint") => parts.push(make("p", { class: `text ${kind}` }, visibleText(text)));
   const lines = (text) => parts.push(textBlock(text));
   const tellStep = (step) => {

@@ -94,11 +94,10 @@ function elementsFigure({ servers, lost, more }) {
   return [make("div", { class: "grid" }, make("table", {}, head, ...lost.map(row))), ...rest];
 }
 
-function expectationFigure({ expected, found }, problem) {
-  const row = (name, kind, text) => [make("dt", { class: kind }, name), make("dd", { class: "text" }, visibleText(text))];
+// The state that decided an expectation. The heading of its finding says what was expected and found.
+function expectationFigure(_, problem) {
   const state = problem.text.split("\n").slice(1).map((line) => line.slice(2)).join("\n");
-  const table = make("dl", { class: "expectation" }, ...row("expected", "good", expected), ...row("✗ found", "loss", found));
-  return state === "" ? [table] : [table, textBlock(state)];
+  return state === "" ? [] : [textBlock(state)];
 }
 
 const FIGURES = { register: registerFigure, elements: elementsFigure, cycle: cycleFigure, expectation: expectationFigure };
@@ -170,7 +169,7 @@ function summaryOf(problem) {
 function showProblem(problem, finding) {
   const figure = FIGURES[problem.exhibit?.kind]?.(problem.exhibit, problem) ?? [];
   // The heading of a finding has its first line already.
-  const isTold = figure.length === 0 && finding.problems.length === 1 && problem.text === finding.headline;
+  const isTold = problem.exhibit?.kind === "expectation" || (finding.problems.length === 1 && problem.text === finding.headline);
   const parts = figure.length > 0 || isTold ? figure : [textBlock(problem.text)], causes = causesOf(problem, finding);
   // A cycle is long, and would push the faults out of view.
   return problem.exhibit?.kind === "cycle" ? [causes, ...parts, setupOfRun()] : [...parts, causes];
