@@ -46,3 +46,44 @@ fn a_failing_test_still_runs_when_another_includes_it() {
     let said = folder.test(&[]);
     assert!(said.code == 1 && said.out.contains("2 scripts: 1 passed, 1 failed"), "{said:?}");
 }
+
+#[test]
+fn a_typo_in_a_matrix_is_explained_once_in_each_report_for_people() {
+    let folder = Folder::with(&[("a.txt", "param n = 1 | 2 | 3 | 4 | 5\ncluster servers=$n\nheel\n")]);
+    let said = folder.test(&["--format", "github", "--summary", "s.md", "--html", "html", "--junit", "j.xml"]);
+    assert!(said.code == 2 && said.out.contains("1 script, 5 cases: 5 have script errors"), "{said:?}");
+    let others = "the same in 4 more cases: (n=2), (n=3), (n=4), …";
+    assert_eq!(said.out.matches("\ninvalid: ").count(), 1, "{said:?}");
+    assert_eq!((said.out.matches("::error ").count(), said.out.matches(others).count()), (1, 2), "{said:?}");
+    let summary = folder.read("s.md");
+    assert!(summary.matches("### ✗").count() == 1 && summary.contains(others), "{summary}");
+    assert_eq!(folder.read("html/index.html").matches("<section id=").count(), 1);
+    assert_eq!(folder.read("j.xml").matches("type=\"mistake\"").count(), 5);
+}
+
+#[test]
+fn cases_that_fail_differently_are_all_explained() {
+    let script = "param v = 1 | 2\ncluster servers=1 clients=1\nput c1 x $v\nexpect get c1 x == 0\n";
+    let said = Folder::with(&[("a.txt", script)]).test(&[]);
+    assert!(said.out.matches("\nfailed: ").count() == 2 && !said.out.contains("the same in"), "{said:?}");
+}
+
+#[test]
+fn a_warning_of_all_cases_is_printed_once() {
+    let folder = Folder::accepted(&[("a.txt", "param n = 1 | 2 | 3\ncluster servers=$n\nrestart s1\n")]);
+    let said = folder.test(&["--summary", "s.md"]);
+    let counts = (said.out.matches("is alive").count(), said.out.matches("with 1 warning as above").count());
+    assert_eq!(counts, (1, 2), "{said:?}");
+    assert!(folder.read("s.md").contains("first (in 3 cases)"));
+}
+
+#[test]
+fn a_junit_name_keeps_a_value_with_a_slash() {
+    let script = "param key = a | users/7\ncluster servers=1 clients=1\nput c1 $key 1\n";
+    let folder = Folder::accepted(&[("keys.txt", script), ("more/keys.txt", script)]);
+    folder.test(&["--junit", "j.xml"]);
+    let report = folder.read("j.xml");
+    for class in ["splitbrain", "more"] {
+        assert!(report.contains(&format!("name=\"keys (key=users/7)\" classname=\"{class}\"")), "{report}");
+    }
+}

@@ -75,7 +75,7 @@ fn what_differs_is_shown_with_the_commands_that_accept_and_repeat() {
       show: master show [record]
 
     based on: 0 checks held; 2 golden files compared; 2 cases run
-    2 scripts: 1 passed, 1 differs ([time])
+    2 scripts: 1 passed, 1 differs from its golden files ([time])
     stderr:
     ");
 }
@@ -115,7 +115,7 @@ fn a_golden_that_cannot_be_compared_says_why_and_where() {
 
 /// A script for each way in which a run does not pass, and what it is called.
 const BAD: [(&str, &str, &str); 4] = [
-    ("mistake.txt", "joinSever 0\n", "mistake"),
+    ("mistake.txt", "joinSever 0\n", "invalid"),
     ("fault.txt", "run \"false\"\njoinServer 0\n", "node fault"),
     ("undecided.txt", "joinServer 0\nwait 900000s\nwait 900000s\n", "undecided"),
     ("failed.txt", "cluster servers=2\nwhen s1 sends write to s2: cut s1 s2\n", "failed"),
@@ -134,7 +134,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
     let compared = folder.test(&[]);
     let accepting = folder.test(&["--accept"]);
     for said in [&compared, &accepting] {
-        for (name, _, words) in BAD.iter().chain([&("gone.txt", "", "mistake")]) {
+        for (name, _, words) in BAD.iter().chain([&("gone.txt", "", "invalid")]) {
             assert!(said.out.contains(&format!("\n{words}: scripts/{name}\n")), "{name}\n{}", said.out);
         }
         assert!(

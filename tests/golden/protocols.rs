@@ -80,7 +80,7 @@ fn what_is_said_of_a_case_names_its_protocol() {
       show: master show [record]
 
     based on: 0 checks held; 2 golden files compared; 2 cases run
-    1 script, 2 cases: 1 passed, 1 differs ([time])
+    1 script, 2 cases: 1 passed, 1 differs from its golden files ([time])
     stderr:
     ");
     let said = folder.test(&["--format", "json"]).out;

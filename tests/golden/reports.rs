@@ -58,11 +58,13 @@ fn workflow_commands_stand_beside_the_report_for_people() {
     assert!(differs.ends_with(&format!("%0A{commands}")), "{differs}");
     assert!(differs.contains("%0A+0.000000 put 1 a 100%25,\u{e9}%0A"), "{differs}");
     let why = &format!("error: {}%0A", message("unknown-command", &["`putt`"]));
-    assert!(wrong.starts_with(&format!("::error file=scripts/wrong.txt,line=2,title=mistake::{why}")), "{wrong}");
+    assert!(wrong.starts_with(&format!("::error file=scripts/wrong.txt,line=2,title=invalid::{why}")), "{wrong}");
     assert_eq!(wrong.matches("unknown command").count(), 1, "{wrong}");
     assert!(orphan.starts_with("::error file=snapshots/orphan.txt,title=unreferenced::"), "{orphan}");
-    let totals =
-        &format!("3 scripts: 1 passed, 1 differs, 1 mistake, 1 golden file {}", message("stale-golden-files", &[]));
+    let totals = &format!(
+        "3 scripts: 1 passed, 1 differs from its golden files, 1 has a script error, 1 golden file {}",
+        message("stale-golden-files", &[])
+    );
     assert!(said.contains(totals), "{said}");
 }
 

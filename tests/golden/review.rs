@@ -65,7 +65,7 @@ fn only_what_was_shown_and_agreed_to_is_written() {
     folder.write("scripts/c.txt", "wait 1s\n");
     answer(&mut seen, "c", "y\r");
     answer(&mut seen, "d", "q\r");
-    seen.wait_for("5 scripts: 1 accepted, 2 new, 1 failed, stopped, 1 without a result");
+    seen.wait_for("5 scripts: 1 accepted, 2 new, 1 failed, 1 did not finish because the suite stopped early");
     seen.assert_left(1);
     assert_eq!(folder.names("snapshots"), ["c"]);
     assert!(folder.read("snapshots/c/transcript.txt").contains("joinServer"));

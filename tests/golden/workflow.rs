@@ -51,7 +51,11 @@ fn fail_fast_reports_the_same_however_many_run_at_once() {
     folder.write("scripts/b.txt", SMALL);
     folder.write("scripts/c.txt", "no such command\n");
     let [one, four] = ["-j1", "-j4"].map(|jobs| folder.test(&["--fail-fast", jobs]).golden());
-    assert!(one.starts_with("exit code: 1") && one.contains("1 passed, 1 new, stopped, 2 without a result"), "{one}");
+    assert!(
+        one.starts_with("exit code: 1")
+            && one.contains("1 passed, 1 new, 2 did not finish because the suite stopped early"),
+        "{one}"
+    );
     assert_eq!(one, four);
 }
 

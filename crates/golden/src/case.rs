@@ -62,7 +62,7 @@ impl Case {
         case
     }
 
-    fn shown_values(&self) -> String {
+    pub(super) fn shown_values(&self) -> String {
         let values: Vec<_> = self.assignments.iter().map(Assignment::to_string).collect();
         if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
     }
@@ -75,8 +75,19 @@ impl Case {
     /// Returns the path of the script, followed by its values, and by its protocol if the script is for several.
     #[must_use]
     pub fn shown(&self) -> String {
+        format!("{}{}", self.script.display(), self.variant())
+    }
+
+    /// Returns the end of the name, which tells the case from the others of its script: ` (n=3) (raft)`.
+    pub(super) fn variant(&self) -> String {
         let protocol = self.protocol.map(|protocol| format!(" ({})", protocol.name)).unwrap_or_default();
-        format!("{}{}{protocol}", self.script.display(), self.shown_values())
+        self.shown_values() + &protocol
+    }
+
+    /// Divides the name into the script's directory, which may be empty, and the rest. A `/` in a value divides nothing.
+    pub(super) fn directory_and_name(&self) -> (&str, &str) {
+        let path = self.name.strip_suffix(&self.variant()).unwrap_or(&self.name);
+        path.rfind('/').map_or(("", &self.name), |slash| (&path[..slash], &self.name[slash + 1..]))
     }
 }
 

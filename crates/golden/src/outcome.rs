@@ -67,7 +67,26 @@ impl CaseStatus {
     /// Returns the name of the status in reports for people.
     #[must_use]
     pub fn words(self) -> String {
-        self.name().replace('-', " ")
+        match self {
+            Self::Mistake => "invalid".to_owned(),
+            Self::Environment => "system error".to_owned(),
+            _ => self.name().replace('-', " "),
+        }
+    }
+
+    /// Says that `count` cases have this status: `2 have script errors`.
+    pub(super) fn of_cases(self, count: usize) -> String {
+        let (of_one, of_several) = match self {
+            Self::Differs => ("differs from its golden files", "differ from their golden files"),
+            Self::NotDeterministic => ("is not deterministic", "are not deterministic"),
+            Self::NodeFault => ("had a node fault", "had node faults"),
+            Self::Mistake => ("has a script error", "have script errors"),
+            Self::Environment => ("had a system error", "had system errors"),
+            Self::Passed(_) | Self::Accepted(_) | Self::Skipped | Self::New | Self::Failed | Self::Undecided => {
+                (self.name(), self.name())
+            }
+        };
+        format!("{count} {}", if count == 1 { of_one } else { of_several })
     }
 
     /// Returns the verdict that decides the exit code.

@@ -3,6 +3,7 @@
 //! Nothing here contains a wall time or the path of a record, so that equal suites have equal descriptions. Each report
 //! escapes the texts for its own format.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
@@ -23,6 +24,7 @@ pub(super) const UNREFERENCED: &str = "golden files that no script produces";
 pub(super) const LEFT_OUT: &str = "not run";
 
 /// A part of the description of a failure.
+#[derive(PartialEq, Eq)]
 pub(super) enum Detail {
     /// The lines of the run's standard error, and the last lines of its servers' logs.
     Output(Vec<String>),
@@ -108,16 +110,16 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
     verdict + &shard.map(|shard| format!(" (shard {shard})")).unwrap_or_default()
 }
 
-/// Returns the totals: `37 scripts: 35 passed, 1 differs, 1 new`, or `37 scripts, 40 cases: …` if scripts are for
+/// Returns the totals: `37 scripts: 35 passed, 1 new, 1 failed`, or `37 scripts, 40 cases: …` if scripts are for
 /// several protocols.
 pub(super) fn totals(summary: &Summary) -> String {
     let Summary { scripts, cases, counts, unreferenced, .. } = summary;
-    let mut parts: Vec<_> = counts.iter().map(|(status, count)| format!("{count} {}", status.words())).collect();
+    let mut parts: Vec<_> = counts.iter().map(|(status, count)| status.of_cases(*count)).collect();
     let finished: usize = counts.values().sum();
-    if summary.is_interrupted {
-        parts.push(format!("interrupted, {} without a result", cases - finished));
-    } else if finished < *cases {
-        parts.push(format!("stopped, {} without a result", cases - finished));
+    let is_incomplete = summary.is_interrupted || finished < *cases;
+    if is_incomplete {
+        let reason = if summary.is_interrupted { "was interrupted" } else { "stopped early" };
+        parts.push(format!("{} did not finish because the suite {reason}", cases - finished));
     } else if finished > 0 && summary.skipped() == finished {
         parts.push("so nothing was tested".to_owned());
     } else if parts.is_empty() {
@@ -156,8 +158,17 @@ fn unreferenced_count(summary: &Summary) -> String {
 pub(super) fn warning_list(summary: &Summary, of_cases: &[String]) -> Option<(&'static str, Vec<String>)> {
     const MAX_LINES: usize = 200;
     let mut lines = suite_warnings(summary);
-    lines.extend(of_cases.iter().take(MAX_LINES).cloned());
-    if of_cases.len() > MAX_LINES {
+    let mut counts = BTreeMap::<&String, usize>::new();
+    for line in of_cases {
+        *counts.entry(line).or_default() += 1;
+    }
+    let distinct = counts.len();
+    let folded = of_cases.iter().filter_map(|line| match counts.remove(line)? {
+        1 => Some(line.clone()),
+        count => Some(format!("{line} (in {count} cases)")),
+    });
+    lines.extend(folded.take(MAX_LINES));
+    if distinct > MAX_LINES {
         lines.push("… see the output of `master test` for the rest".to_owned());
     }
     (!lines.is_empty()).then_some(("warnings", lines))

@@ -21,6 +21,7 @@ use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::folder::{entries, remove};
 use crate::outcome::{CaseOutcome, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
+use crate::report::folding::FailureGroups;
 use crate::report::{Reporter, foreign_file};
 use crate::suite::Summary;
 
@@ -46,6 +47,8 @@ pub struct HtmlReporter {
     failed: Vec<String>,
     /// The sections with the details of failures.
     sections: String,
+    /// The id of the section of each failure, which equal failures share.
+    ids: FailureGroups<String>,
     /// How many failures have no section.
     without_details: usize,
     warnings: Vec<String>,
@@ -67,8 +70,11 @@ impl HtmlReporter {
         let id = format!("failure-{}", self.failed.len() + 1);
         let section = section(outcome, &id, &link);
         let (status, name) = (status.words(), escaped(&case.name));
-        let name = if self.sections.len() + section.len() <= MAX_DETAIL_BYTES {
+        let name = if let Some(id) = self.ids.join(outcome) {
+            format!("{name}, <a href=\"#{id}\">the same failure</a>{link}")
+        } else if self.sections.len() + section.len() <= MAX_DETAIL_BYTES {
             self.sections.push_str(&section);
+            self.ids.begin(outcome, id.clone());
             format!("<a href=\"#{id}\">{name}</a>")
         } else {
             self.without_details += 1;

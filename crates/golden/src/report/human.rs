@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anstyle::{AnsiColor, Style};
-use splitbrain_core::base::SystemError;
+use splitbrain_core::base::{SystemError, counted};
 use splitbrain_core::trace::Sink;
 use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
@@ -18,6 +18,7 @@ use crate::report::description::{
     Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, left_out_scripts, suite_warnings, totals,
     unreferenced_goldens,
 };
+use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
 use crate::wall_time::in_seconds;
 
@@ -41,7 +42,9 @@ pub struct HumanReporter {
     width: usize,
     name_width: usize,
     /// Details of the failures, printed at the end.
-    problems: Vec<String>,
+    problems: FailureGroups<String>,
+    /// The warnings of the last case.
+    last_warnings: Vec<String>,
     /// The types of messages that may be new, for each transcript that differs only by more messages.
     new_types: Vec<BTreeSet<String>>,
 }
@@ -51,7 +54,14 @@ impl HumanReporter {
     /// not wanted. Sentences are wrapped at `width`. Commands and diffs stay whole, so that they can be copied.
     #[must_use]
     pub fn new(out: Sink, width: usize) -> Self {
-        Self { out, width, name_width: 0, problems: Vec::new(), new_types: Vec::new() }
+        Self {
+            out,
+            width,
+            name_width: 0,
+            problems: FailureGroups::new(),
+            last_warnings: Vec::new(),
+            new_types: Vec::new(),
+        }
     }
 
     fn case_line(&self, style: Style, status: &str, case: &Case, rest: &str) -> Result<(), SystemError> {
@@ -119,7 +129,14 @@ impl Reporter for HumanReporter {
         let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
         let has_passed = matches!(status, CaseStatus::Passed(_));
         let word = if has_passed { "ok".to_owned() } else { status.words() };
-        let rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
+        let mut rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
+        // A warning names its script, so only the cases of one script have equal ones.
+        let mut warnings = outcome.warnings();
+        let last_warnings = std::mem::replace(&mut self.last_warnings, warnings.clone());
+        if !warnings.is_empty() && warnings == last_warnings {
+            rest += &format!(", with {} as above", counted(outcome.gaps().len() as u64, "warning"));
+            warnings.clear();
+        }
         self.case_line(style_of(*status), &word, case, &rest)?;
         // A transcript shows unanswered operations itself. When golden files are accepted, the user was told before.
         let is_hidden = has_passed && *golden != GoldenKind::Transcript;
@@ -132,22 +149,28 @@ impl Reporter for HumanReporter {
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("{:STATUS_WIDTH$} notice: {notice}", ""))?;
         }
-        for warning in outcome.warnings() {
+        for warning in warnings {
             self.out.line(self.wrapped(&" ".repeat(STATUS_WIDTH + 1), &warning))?;
         }
         for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
         if status.is_failure() || outcome.evidence.divergence.is_some() {
-            self.problems.push(self.problem(outcome));
+            if self.problems.join(outcome).is_none() {
+                let problem = self.problem(outcome);
+                self.problems.begin(outcome, problem);
+            }
             self.new_types.extend(outcome.evidence.new_types.clone());
         }
         self.out.flush()
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        for problem in &self.problems {
+        for (problem, others) in self.problems.take() {
             self.out.line(format_args!("\n{problem}"))?;
+            if let Some(others) = others {
+                self.out.line(self.wrapped("  ", &others))?;
+            }
         }
         if let Some(sentence) = self.common_new_type() {
             self.out.line(format_args!("\n{}", self.wrapped("", &sentence)))?;

@@ -66,7 +66,7 @@ impl Reporter for JunitReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
-        let (folder, name) = case.name.rsplit_once('/').unwrap_or(("", &case.name));
+        let (folder, name) = case.directory_and_name();
         let mut children = vec![properties(outcome)];
         children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
         children.extend(outcome.skipped.iter().map(|reason| Element::new("skipped", []).attribute("message", reason)));
@@ -176,7 +176,7 @@ fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
         text.push_str(&what.difference().map(TextDiff::shown).unwrap_or_default());
     }
     // Many readers of reports show only the message, so it contains the cause.
-    let words = outcome.status.words();
+    let words = outcome.status.name().replace('-', " ");
     let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
     text.push_str(&divergence_and_commands(outcome));
     Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())

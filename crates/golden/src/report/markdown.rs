@@ -15,6 +15,7 @@ use crate::difference::{escaped, visible};
 use crate::outcome::{CaseOutcome, NO_TRANSCRIPT};
 use crate::report::Reporter;
 use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
+use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
@@ -30,7 +31,8 @@ pub struct MarkdownReporter {
     file: File,
     shard: Option<Shard>,
     /// The sections of the failures that may fit.
-    sections: Vec<String>,
+    sections: FailureGroups<String>,
+    section_bytes: usize,
     /// How many failures are not among the sections.
     left_out: usize,
     /// The notices about cases that passed, each with the name of its case.
@@ -53,7 +55,8 @@ impl MarkdownReporter {
             path,
             file,
             shard,
-            sections: Vec::new(),
+            sections: FailureGroups::new(),
+            section_bytes: 0,
             left_out: 0,
             notices: Vec::new(),
             skipped: Vec::new(),
@@ -63,7 +66,7 @@ impl MarkdownReporter {
     }
 
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
-    fn text(&self, summary: &Summary, room: usize) -> String {
+    fn text(&self, summary: &Summary, sections: &[String], room: usize) -> String {
         // The empty line ends a paragraph that the file may end with.
         let mut text = format!("\n## {}\n\n{}\n\n{}\n", headline(summary, self.shard), totals(summary), basis(summary));
         let mut add = |section: &str| {
@@ -71,7 +74,7 @@ impl MarkdownReporter {
             text.push_str(if fits { section } else { "" });
             fits
         };
-        let left_out = self.left_out + self.sections.iter().filter(|section| !add(section)).count();
+        let left_out = self.left_out + sections.iter().filter(|section| !add(section)).count();
         // The totals count unreferenced golden files, so a list that does not fit needs no remark.
         for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
@@ -101,12 +104,13 @@ impl Reporter for MarkdownReporter {
         if outcome.passed_without_transcript() {
             self.without_transcript.push(outcome.case.name.clone());
         }
-        if !outcome.status.is_failure() {
+        if !outcome.status.is_failure() || self.sections.join(outcome).is_some() {
             return Ok(());
         }
         let section = section(outcome);
-        if self.sections.iter().map(String::len).sum::<usize>() + section.len() <= MAX_SUMMARY_BYTES {
-            self.sections.push(section);
+        if self.section_bytes + section.len() <= MAX_SUMMARY_BYTES {
+            self.section_bytes += section.len();
+            self.sections.begin(outcome, section);
         } else {
             self.left_out += 1;
         }
@@ -115,7 +119,12 @@ impl Reporter for MarkdownReporter {
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         let taken = self.file.metadata().map_or(0, |found| usize::try_from(found.len()).unwrap_or(usize::MAX));
-        let text = self.text(summary, MAX_FILE_BYTES.saturating_sub(taken).min(MAX_SUMMARY_BYTES));
+        let with_others = |(section, others): (String, Option<String>)| match others {
+            Some(others) => format!("{section}\n{}\n", code(&others)),
+            None => section,
+        };
+        let sections: Vec<_> = self.sections.take().into_iter().map(with_others).collect();
+        let text = self.text(summary, &sections, MAX_FILE_BYTES.saturating_sub(taken).min(MAX_SUMMARY_BYTES));
         let written = self.file.write_all(text.as_bytes());
         written.map_err(SystemError::while_trying(|| format!("write {}", self.path.display())))
     }

@@ -10,6 +10,7 @@ use crate::outcome::CaseOutcome;
 use crate::suite::Summary;
 
 mod description;
+mod folding;
 mod html;
 mod human;
 mod json;

@@ -4,6 +4,7 @@
 //! and repeat. As much of the explanation as fits is between them. The annotated line is the line of the script that the
 //! run named on standard error, if it named one. A line of the golden file would be no place in the script.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use splitbrain_core::base::{SystemError, counted};
@@ -14,6 +15,7 @@ use crate::cause::explanation;
 use crate::outcome::{CaseOutcome, WARNINGS_SHOWN};
 use crate::report::Reporter;
 use crate::report::description::command_lines;
+use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
 
 /// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
@@ -29,6 +31,12 @@ pub struct WorkflowReporter {
     written: usize,
     /// The last annotation that GitHub shows, and all later ones. They wait until their number is known.
     waiting: Vec<Annotation>,
+    /// How many cases of each script have no outcome yet.
+    cases_left: BTreeMap<PathBuf, usize>,
+    /// The failures of the current script. They wait for its last case.
+    failures: FailureGroups<Annotation>,
+    /// The warnings that were written for the current script.
+    warnings: BTreeSet<String>,
 }
 
 /// An error at a file.
@@ -46,7 +54,15 @@ impl WorkflowReporter {
     /// Creates a report that is written to `out`.
     #[must_use]
     pub fn new(out: Sink) -> Self {
-        Self { out, checkout: Checkout::find(), written: 0, waiting: Vec::new() }
+        Self {
+            out,
+            checkout: Checkout::find(),
+            written: 0,
+            waiting: Vec::new(),
+            cases_left: BTreeMap::new(),
+            failures: FailureGroups::new(),
+            warnings: BTreeSet::new(),
+        }
     }
 
     fn annotate(&mut self, annotation: Annotation) -> Result<(), SystemError> {
@@ -63,14 +79,25 @@ impl WorkflowReporter {
         let message = shortened(explanation, MESSAGE_LENGTH.saturating_sub(end.encode_utf16().count())) + &end;
         self.out.line(format_args!("::error file={file}{properties}::{}", data(&message)))
     }
-}
 
-impl Reporter for WorkflowReporter {
-    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+    /// Annotates the failures of a script whose cases have ended.
+    fn end_script(&mut self) -> Result<(), SystemError> {
+        self.warnings.clear();
+        for (mut annotation, others) in self.failures.take() {
+            annotation.end.extend(others.map(|others| format!("\n{others}")));
+            self.annotate(annotation)?;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
         for gap in outcome.gaps().iter().filter(|gap| !gap.is_undecided()).take(WARNINGS_SHOWN) {
             let line = gap.line.map(|line| format!(",line={line}")).unwrap_or_default();
-            self.out.line(format_args!("::warning file={file}{line}::{}", data(&gap.message)))?;
+            let warning = format!("::warning file={file}{line}::{}", data(&gap.message));
+            if self.warnings.insert(warning.clone()) {
+                self.out.line(warning)?;
+            }
         }
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
@@ -78,22 +105,41 @@ impl Reporter for WorkflowReporter {
         if let Some(reason) = &outcome.skipped {
             return self.out.line(format_args!("::notice file={file},title=skipped::{}", data(reason)));
         }
-        if outcome.status.is_passed() {
+        if outcome.status.is_passed() || self.failures.join(outcome).is_some() {
             return Ok(());
         }
         let CaseOutcome { case, status, stderr, evidence, .. } = outcome;
         let line = line_named(case, stderr).map(|line| format!(",line={line}")).unwrap_or_default();
         let protocol = case.protocol.map(|protocol| format!(" under {}", protocol.name)).unwrap_or_default();
-        let title = property(&format!("{}{protocol}", status.words()));
-        self.annotate(Annotation {
+        let title = property(&format!("{}{}{protocol}", status.words(), case.shown_values()));
+        let annotation = Annotation {
             path: case.script.clone(),
             properties: format!("{line},title={title}"),
             explanation: shortened(explanation(outcome) + &evidence.logs, MESSAGE_LENGTH),
             end: command_lines(outcome),
-        })
+        };
+        self.failures.begin(outcome, annotation);
+        Ok(())
+    }
+}
+
+impl Reporter for WorkflowReporter {
+    fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
+        for case in cases {
+            *self.cases_left.entry(case.script.clone()).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        self.add(outcome)?;
+        let left = self.cases_left.entry(outcome.case.script.clone()).or_default();
+        *left = left.saturating_sub(1);
+        if *left == 0 { self.end_script() } else { Ok(()) }
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        self.end_script()?;
         for gap in &summary.gaps {
             self.out.line(format_args!("::warning::{}", data(&gap.message)))?;
         }
