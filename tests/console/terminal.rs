@@ -86,11 +86,23 @@ fn a_transcript_keeps_its_lines_except_for_warnings() {
 }
 
 #[test]
+fn a_script_of_passing_checks_says_so_only_on_a_terminal() {
+    let script = "cluster servers=1 clients=1\nput c1 a 1\nexpect get c1 a == 1\nverify linearizable\n";
+    let folder =
+        folder_with(&[("a", script), ("warns", &format!("{script}restart s1\n")), ("none", "cluster servers=1\n")]);
+    let shown = |line| shown(200, folder.path(), &format!("NO_COLOR=1 $0 --in-process {line}"));
+    assert_eq!(shown("a > out"), "passed: 2 checks held\n");
+    assert!(shown("warns > out").ends_with("\npassed: 2 checks held, with 1 warning\n"));
+    assert!(!shown("--deny-warnings warns").contains("passed"));
+    assert_eq!(shown("none") + &shown("a > out 2> errors; cat errors"), "");
+}
+
+#[test]
 #[ignore = "slow"]
 fn progress_stays_in_one_line_and_is_erased_before_the_report() {
     const COLUMNS: usize = 44;
     for (arguments, progress, report) in [
-        ("--seeds 1..100000000", "schedules, found: 0", "messages "),
+        ("--seeds 1..100000000", "schedules, found: 0", "no failure found in "),
         ("--scope servers=5,operations=4,faults=4", "so far: ", "scope "),
     ] {
         let folder = folder_with(&[]);

@@ -7,6 +7,7 @@ mod fmt;
 mod guesses;
 mod inputs;
 mod layout;
+mod notes;
 mod piped_scripts;
 mod unreplaced_names;
 mod written_out;

@@ -29,7 +29,7 @@ const BOLD: Style = Style::new().bold();
 const FAINT: Style = Style::new().dimmed();
 
 /// The words before the colon at the beginning of a message, with their styles.
-const KINDS: [(&str, Style); 12] = [
+const KINDS: [(&str, Style); 13] = [
     ("error", BAD),
     ("failed", BAD),
     ("warning", ODD),
@@ -40,6 +40,7 @@ const KINDS: [(&str, Style); 12] = [
     ("debug", FAINT),
     ("show", FAINT),
     ("record", FAINT),
+    ("passed", GOOD),
     ("accepted", GOOD),
     ("trace hash", FAINT),
 ];

@@ -343,6 +343,7 @@ impl Display for CrashReport {
             writeln!(formatter, "undecided: {reason}")?;
         }
         if self.verdict() == Verdict::Passed {
+            writeln!(formatter, "no failure found at {}", counted(self.tested, "crash point"))?;
             writeln!(formatter, "evidence: {}", self.evidence)?;
         }
         let Self { points, tested, failed, undecided, .. } = self;

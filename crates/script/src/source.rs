@@ -29,6 +29,8 @@ pub struct Source {
     /// The values that override the defaults of its parameters.
     pub assignments: Vec<Assignment>,
     pub(super) text: String,
+    /// Whether the script was read from standard input. It then includes files from the working directory.
+    pub(super) is_standard_input: bool,
 }
 
 impl Source {
@@ -52,6 +54,12 @@ impl Source {
             return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
         }
         Ok(Self { notation: Notation::of_file(&name, &text), text, ..Self::empty(name) })
+    }
+
+    /// Marks the source as read from standard input. Its name then appears in messages, and has no other effect.
+    #[must_use]
+    pub fn on_standard_input(self) -> Self {
+        Self { notation: Notation::of(&self.text), is_standard_input: true, ..self }
     }
 
     /// Reads and decodes a regular file.
@@ -88,7 +96,13 @@ impl Source {
     /// Returns a source without lines, to which a prompt adds the lines that are typed.
     #[must_use]
     pub fn empty(name: impl Into<String>) -> Self {
-        Self { name: name.into(), notation: Notation::Lines, assignments: Vec::new(), text: String::new() }
+        Self {
+            name: name.into(),
+            notation: Notation::Lines,
+            assignments: Vec::new(),
+            text: String::new(),
+            is_standard_input: false,
+        }
     }
 
     /// Returns the decoded text.
@@ -99,7 +113,7 @@ impl Source {
 
     /// Returns the same file with another text.
     pub(super) fn with_text(&self, text: String) -> Self {
-        Self { name: self.name.clone(), notation: self.notation, assignments: self.assignments.clone(), text }
+        Self { name: self.name.clone(), assignments: self.assignments.clone(), text, ..*self }
     }
 
     /// Appends a line, which is given without its line end.

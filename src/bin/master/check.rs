@@ -199,7 +199,14 @@ fn judge_parts(
     let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let guarantee = guarantee.unwrap_or_default();
-    let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order: arguments.order };
+    let question = Question {
+        model,
+        guarantee,
+        initial,
+        shown_by: shown_by.as_ref(),
+        with_order: arguments.order,
+        may_reword: true,
+    };
     parts.push(judge(calls, &question, &Budget::until(is_over)).map_err(|error| error.to_string())?);
     Ok(parts)
 }

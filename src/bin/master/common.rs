@@ -18,21 +18,21 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal};
 use splitbrain_record::TRACE;
-use splitbrain_script::{Assignment, Notation, Source, nearest};
+use splitbrain_script::{Assignment, DivertedInclude, Notation, Source, diverted_includes, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
 use splitbrain_sim::experiment::TABLE;
 
 use crate::arguments::{MasterArguments, WallLimits, WarningOptions};
-use crate::repeat::can_be_read_again;
+use crate::repeat::{can_be_read_again, script_behind_standard_input};
 
 /// Returns whether a missing path or `-` stands for standard input.
 pub fn is_standard_input(path: Option<&Path>) -> bool {
     path.is_none_or(|path| path == Path::new("-"))
 }
 
-/// Returns the name of a script in messages.
+/// Returns the name of a script in messages. After `< FILE` that is the file.
 pub fn name_of(path: Option<&Path>) -> String {
-    let path = path.filter(|path| !is_standard_input(Some(path)));
+    let path = if is_standard_input(path) { script_behind_standard_input() } else { path.map(Path::to_owned) };
     path.map_or_else(|| "standard input".to_owned(), |path| path.display().to_string())
 }
 
@@ -68,9 +68,24 @@ pub fn read_source(
     };
     let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
     let mut source = Source::from_bytes(name, bytes.clone())?;
+    if is_standard_input(path) {
+        source = source.on_standard_input();
+    }
     source.notation = notation.unwrap_or(source.notation);
     source.assignments = assignments.to_vec();
+    note_diverted_includes(&source);
     Ok((source, bytes))
+}
+
+/// Says where `master < FILE` includes another file than `master FILE`.
+fn note_diverted_includes(source: &Source) {
+    for DivertedInclude { line, read, by_name } in diverted_includes(&TABLE, source) {
+        let (name, read, by_name) = (&source.name, read.display(), by_name.display());
+        tell(format_args!(
+            "note: {name}:{line}: on standard input, this line includes {read} from the working directory; without \
+             `<`, it would include {by_name}"
+        ));
+    }
 }
 
 /// Reads a script, or its lines up to the one that ends a script in lines. In YAML such a line has no meaning.
@@ -231,4 +246,11 @@ pub fn processes(nodes: PathBuf, limits: &WallLimits, interruption: &Interruptio
 pub fn is_standard_output(file: &Stat) -> bool {
     FileType::from_raw_mode(file.st_mode) == FileType::RegularFile
         && fstat(io::stdout()).is_ok_and(|output| (file.st_dev, file.st_ino) == (output.st_dev, output.st_ino))
+}
+
+/// Returns whether standard output and standard error go to the same file or pipe, as after `2>&1`.
+pub fn are_outputs_merged() -> bool {
+    let (Ok(output), Ok(errors)) = (fstat(io::stdout()), fstat(io::stderr())) else { return false };
+    // Pipes have no identity on some systems.
+    output.st_ino != 0 && (output.st_dev, output.st_ino) == (errors.st_dev, errors.st_ino)
 }

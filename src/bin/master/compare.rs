@@ -14,6 +14,7 @@ use splitbrain_sim::experiment::{
 
 use crate::arguments::{CompareArguments, ReportFormat};
 use crate::common::{Extent, conclude, listen, print, processes, read_source, scratch_directory, spawner, tell};
+use crate::notes::note_first_values;
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -29,6 +30,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
         names => names.iter().filter_map(|name| Protocol::named(name)).collect(),
     };
     refuse_impossible(&source, &script, &protocols)?;
+    note_first_values(&source);
     let comparison = run_under(arguments, &script, &protocols)?;
     let verdict = comparison.verdict();
     if verdict != Verdict::Interrupted {

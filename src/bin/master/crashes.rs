@@ -18,6 +18,7 @@ use crate::common::{
     Extent, announce, conclude, is_standard_input, print, processes, read_source, scratch_directory, tell,
 };
 use crate::findings::check_out;
+use crate::notes::note_first_values;
 use crate::search_progress::{ProgressLine, in_words};
 
 /// Tests the crash points of a script.
@@ -25,6 +26,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
     let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole, &arguments.parameters.set)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
+    note_first_values(&source);
     let name = script.source_name.clone();
     let services = named_services(&script.statements);
     let node = arguments.node.as_ref().map(|text| server(text, &services)).transpose()?;

@@ -16,6 +16,7 @@ use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
 use crate::common::{Extent, announce, processes, read_source, run_statement, scratch_directory, tell};
 use crate::findings::{check_out, print_report, verdict_of};
 use crate::merge::merge_results;
+use crate::notes::note_first_values;
 use crate::search_progress::SearchProgress;
 
 /// Searches for schedules that fail, shrinks and saves them; or merges the results of several machines.
@@ -108,7 +109,9 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
 
 fn read_script(path: &Path, assignments: &[Assignment]) -> Result<Script, ToolError> {
     let (source, _) = read_source(Some(path), None, Extent::Whole, assignments)?;
-    Ok(parse_checked(&source, |statements| check(statements, None))?)
+    let script = parse_checked(&source, |statements| check(statements, None))?;
+    note_first_values(&source);
+    Ok(script)
 }
 
 fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, String> {

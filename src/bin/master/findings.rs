@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
-use splitbrain_core::base::{ShellCommand, ToolError, Verdict, shell_word};
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict, counted, shell_word};
 use splitbrain_explore::{ReportedSchedule, SearchReport};
 
 use crate::arguments::{ReportFormat, WarningOptions};
@@ -32,26 +32,36 @@ fn text_of(report: &SearchReport) -> String {
         text.push_str("Shards that kept searching found more failures:\n\n");
         text.extend(report.found_later.iter().map(with_seed));
     }
-    let SearchReport { schedules, states, .. } = report;
-    let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
-    let of_all = if is_early { format!(" of {}", report.seeds()) } else { String::new() };
-    text.extend(report.early_shards().map(|shard| shard + "\n"));
-    let found = report.found.len() + report.found_later.len();
-    if *schedules > 0
-        && let Some(tally) = &report.tried
-    {
-        text += &format!("{tally}\n");
-    }
-    for gap in &report.gaps {
-        text += &prose(&format!("{gap}\n"));
+    text + &verdict_in_words(report) + &statistics(report)
+}
+
+/// Returns the verdict, unless findings are the verdict, and what qualifies it.
+fn verdict_in_words(report: &SearchReport) -> String {
+    let mut text = String::new();
+    if report.verdict() == Verdict::Passed {
+        text += &format!("no failure found in {}\n", counted(report.schedules, "schedule"));
     }
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
     }
+    text.extend(report.early_shards().map(|shard| shard + "\n"));
+    for gap in &report.gaps {
+        text += &prose(&format!("{gap}\n"));
+    }
     if let Some(grounds) = report.grounds() {
         text += &format!("evidence: {grounds}\n");
     }
-    text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest)
+    text
+}
+
+fn statistics(report: &SearchReport) -> String {
+    let SearchReport { schedules, states, digest, .. } = report;
+    let tally =
+        report.tried.as_ref().filter(|_| *schedules > 0).map(|tally| format!("\n{tally}\n")).unwrap_or_default();
+    let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
+    let of_all = if is_early { format!(" of {}", report.seeds()) } else { String::new() };
+    let found = report.found.len() + report.found_later.len();
+    format!("{tally}schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {digest}\n")
 }
 
 /// Returns what is wrong behind `label`, the script that shows it, and the commands that repeat it.

@@ -28,6 +28,7 @@ mod memory;
 mod merge;
 mod nemesis;
 mod node;
+mod notes;
 mod picture_watch;
 mod repeat;
 mod replay;

@@ -148,7 +148,7 @@ pub fn can_be_read_again(script: Option<&Path>) -> bool {
 }
 
 /// Returns the path of the file that is standard input, if it is one, relative to the working directory.
-fn script_behind_standard_input() -> Option<PathBuf> {
+pub fn script_behind_standard_input() -> Option<PathBuf> {
     let path = platform().path_of_stdin().filter(|path| path.is_file())?;
     let here = std::env::current_dir().ok()?;
     Some(path.strip_prefix(here).map(Path::to_path_buf).unwrap_or(path))

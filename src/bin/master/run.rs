@@ -5,11 +5,10 @@ use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 
-use rustix::fs::fstat;
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
-use splitbrain_core::base::{Span, SystemError, ToolError, Verdict};
+use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_core::wire::control::Revision;
@@ -27,10 +26,11 @@ use splitbrain_sim::experiment::{
 use crate::answers::broken_promise;
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::common::{
-    Extent, conclude, explain, is_standard_input, is_standard_output, listen, mode, processes, read_source,
+    Extent, are_outputs_merged, conclude, explain, is_standard_input, listen, mode, processes, read_source,
     remove_at_exit, spawner, tell,
 };
 use crate::memory::MemoryWatch;
+use crate::notes::{note_first_protocol, note_first_values};
 use crate::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
 use crate::snapshots::FinishedRun;
 
@@ -115,6 +115,12 @@ fn run_parsed(
             "{}:{}: `run` starts a separate process, so it cannot be used with --in-process",
             script.source_name, own.place.line
         )));
+    }
+    if reporter.is_none() {
+        note_first_values(source);
+        if arguments.protocol.is_none() {
+            note_first_protocol(&script);
+        }
     }
     // A user's program may behave differently in the next run, so such a run cannot be repeated exactly.
     if let RunSource::Script { is_repeatable } = &mut kind {
@@ -289,10 +295,15 @@ fn recorded(
         tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
     }
     let verdict = result.unwrap_or_else(explain);
+    let pass = outcome.as_ref().and_then(pass_in_words);
     let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));
+    // Programs that read standard error may take any line there for a problem.
+    if let Some(pass) = pass.filter(|_| verdict == Verdict::Passed && io::stderr().is_terminal()) {
+        tell(format_args!("passed: {pass}"));
+    }
     if let Some(connections) = &recording.connections {
         tell(connections);
     }
@@ -322,6 +333,14 @@ fn recorded(
         Err(failure) => tell(format_args!("warning: {failure}")),
     }
     Ok(verdict)
+}
+
+/// Returns what a pass of the run rests on: `3 checks held, with 1 warning`. `None` if no check has held.
+fn pass_in_words(outcome: &ScriptOutcome) -> Option<String> {
+    let ScriptOutcome { checks, gaps, .. } = outcome;
+    let warnings =
+        if gaps.is_empty() { String::new() } else { format!(", with {}", counted(gaps.len() as u64, "warning")) };
+    (checks.held > 0).then(|| format!("{checks}{warnings}"))
 }
 
 /// Completes the record, and reports to `master test`, which compares the output and suggests commands itself.
@@ -381,6 +400,7 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         out: recording.out.clone(),
         err: Sink::new("standard error", standard_error())
             .on_terminal(io::stderr().is_terminal())
-            .merged(fstat(io::stderr()).is_ok_and(|file| is_standard_output(&file))),
+            // `master test` gets the transcript in another way than on standard output.
+            .merged(arguments.for_test.is_none() && are_outputs_merged()),
     }
 }

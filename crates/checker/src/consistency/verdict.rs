@@ -46,6 +46,8 @@ pub struct Question<'q> {
     /// Whether to write an order that explains all answers, if there is one: for linearizability, one key after the
     /// other.
     pub with_order: bool,
+    /// Whether no golden file can contain the verdict, so that it need not use the frozen words.
+    pub may_reword: bool,
 }
 
 /// The consistency that clients are promised.
@@ -129,6 +131,9 @@ fn judge_operations(
     // Golden files contain the text of a history that holds, so that text never changes.
     let exercised = match (violated.is_empty(), unknown) {
         (true, 0) => count,
+        (true, _) if question.may_reword => {
+            format!("{count} ({} with an unknown outcome)", counted(unknown as u64, "operation"))
+        }
         (true, _) => format!("{count}, the fate of {unknown} unknown"),
         (false, 0) => format!("checked {count}"),
         (false, _) => format!("checked {count} ({} with an unknown outcome)", counted(unknown as u64, "operation")),

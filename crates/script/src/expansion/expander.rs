@@ -30,6 +30,19 @@ use crate::table::{Statement, Table};
 /// The longest file with directives, or included file. Its lines are all kept in memory, as those of YAML are.
 const MAX_TEMPLATE_BYTES: usize = limits::YAML_BYTES;
 
+const INCLUDE_HELP: &str = "name a script, by a path relative to the including file";
+
+/// An `include` that reads another file because its script is on standard input.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DivertedInclude {
+    /// The line of the `include`.
+    pub line: usize,
+    /// The file that it reads, relative to the working directory.
+    pub read: PathBuf,
+    /// The file that it would read if the script were named as an argument. It may not exist.
+    pub by_name: PathBuf,
+}
+
 /// The errors that end an expansion, because later lines would only have errors that follow from them.
 type Expanded<T = ()> = Result<T, Vec<Diagnostic>>;
 
@@ -64,6 +77,7 @@ pub(super) struct Expander<A: 'static> {
     pub commands: BTreeMap<usize, (usize, usize)>,
     pub matrix: Vec<Vec<Assignment>>,
     pub included: BTreeSet<PathBuf>,
+    pub diverted: BTreeSet<DivertedInclude>,
     bindings: Bindings,
     /// The file and line that declare each parameter.
     declarations: BTreeMap<String, (String, usize)>,
@@ -126,10 +140,11 @@ impl<A> Expander<A> {
             commands: BTreeMap::new(),
             matrix: vec![Vec::new()],
             included: BTreeSet::new(),
+            diverted: BTreeSet::new(),
             bindings: Bindings::default(),
             declarations: BTreeMap::new(),
             files: BTreeMap::new(),
-            open_files: fs::canonicalize(&source.name).into_iter().collect(),
+            open_files: fs::canonicalize(&source.name).into_iter().filter(|_| !source.is_standard_input).collect(),
             reported: BTreeSet::new(),
             hints,
             lines: 0,
@@ -356,14 +371,21 @@ impl<A> Expander<A> {
 
     fn include(&mut self, frame: &ExpansionFrame, path: &str, place: SourceSpan) -> Expanded {
         let (name, line) = self.origins.written(place.line);
-        let path = Path::new(&name).parent().unwrap_or(Path::new("")).join(self.substitute(path, place)?);
+        let written = PathBuf::from(self.substitute(path, place)?);
+        let by_name = Path::new(&name).parent().unwrap_or(Path::new("")).join(&written);
+        let is_standard_input = frame.file.source.is_standard_input;
+        let path = if is_standard_input { written } else { by_name.clone() };
+        let help = if is_standard_input { help_on_standard_input(&name, &by_name) } else { INCLUDE_HELP.to_owned() };
         let unreadable = |error: io::Error| {
             let error = Diagnostic::new(format!("cannot include {}: {error}", path.display()), place);
-            vec![error.help("name a script, by a path relative to the including file")]
+            vec![error.help(help.clone())]
         };
         let canonical = fs::canonicalize(&path).map_err(unreadable)?;
         if self.open_files.contains(&canonical) {
             return refuse(format!("{} includes itself", path.display()), place, "to repeat commands, use `repeat`");
+        }
+        if is_standard_input && fs::canonicalize(&by_name).ok().as_ref() != Some(&canonical) {
+            self.diverted.insert(DivertedInclude { line, read: path.clone(), by_name });
         }
         self.included.insert(canonical.clone());
         let (file, errors) = match self.files.get(&path) {
@@ -412,6 +434,16 @@ impl<A> Expander<A> {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the help for a file that the script `name` on standard input cannot include.
+fn help_on_standard_input(name: &str, by_name: &Path) -> String {
+    let rule = "a script on standard input includes files relative to the working directory";
+    if by_name.is_file() {
+        format!("{rule}; to include {}, name {name} as an argument, without `<`", by_name.display())
+    } else {
+        rule.to_owned()
     }
 }
 

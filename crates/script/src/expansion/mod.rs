@@ -19,12 +19,13 @@ use std::sync::Arc;
 
 use crate::assignment::Assignment;
 use crate::diagnostic::{Diagnostic, DiagnosticReport};
-use crate::directives::PARAM;
+use crate::directives::{INCLUDE, PARAM};
 use crate::reference::SourceSpan;
 use crate::remarks::Remarks;
 use crate::source::{FIRST_LINE, Source};
 use crate::table::{Script, Statement, Table};
 
+pub use expander::DivertedInclude;
 use expander::Expander;
 pub(super) use expander::ReplacedFile;
 pub use formatter::format_source;
@@ -38,6 +39,16 @@ pub fn matrix<A>(table: &'static Table<A>, source: &Source) -> Vec<Vec<Assignmen
         Expander::run(table, source).matrix
     } else {
         vec![Vec::new()]
+    }
+}
+
+/// Returns the `include` lines that would read other files if the script were not on standard input.
+#[must_use]
+pub fn diverted_includes<A>(table: &'static Table<A>, source: &Source) -> BTreeSet<DivertedInclude> {
+    if source.is_standard_input && source.text.contains(INCLUDE) && has_directives(table, source) {
+        Expander::run(table, source).diverted
+    } else {
+        BTreeSet::new()
     }
 }
 

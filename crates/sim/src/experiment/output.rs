@@ -3,6 +3,8 @@
 use splitbrain_core::base::{NamedServices, SystemError};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
+use crate::experiment::state::MessageTally;
+
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotOutput {
@@ -55,39 +57,56 @@ pub fn console_line(node: &str, text: &str) -> String {
 }
 
 /// Returns whether a user would see warnings and findings twice: in a transcript on `out`, and again on `err`. This is
-/// so if both are terminals, or the same file.
+/// so if both are terminals, or the same file or pipe.
 #[must_use]
 pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
     err.is_merged() || (out.is_terminal() && err.is_terminal())
 }
 
-/// Prints warnings and findings, each with the line of the script.
+/// Prints warnings and findings, each with the line of the script. Equal ones are printed once, and counted at the end.
 pub struct Warnings {
     sink: Sink,
     script: String,
+    warnings: MessageTally,
+    failures: MessageTally,
 }
 
 impl Warnings {
     /// Creates an observer that prints to `sink`. `script` is the name of the script.
     #[must_use]
     pub fn new(sink: Sink, script: &str) -> Self {
-        Self { sink, script: script.to_owned() }
+        Self { sink, script: script.to_owned(), warnings: MessageTally::default(), failures: MessageTally::default() }
+    }
+
+    fn print_counts(&mut self) -> Result<(), SystemError> {
+        for (noun, log) in [("warning", &mut self.warnings), ("failure", &mut self.failures)] {
+            for (line, text, count) in log.take_repeated() {
+                let (script, first) = (&self.script, text.lines().next().unwrap_or_default());
+                self.sink.line(format_args!("note: {script}:{line}: this {noun} occurred {count} times: {first}"))?;
+            }
+        }
+        Ok(())
     }
 }
 
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning { line, display, details: "", .. }) => {
-                self.sink.line(format_args!("warning: {}:{line}: {display}", self.script))
-            }
             Event::Script(ScriptEvent::Warning { line, display, details, .. }) => {
-                self.sink.line(format_args!("warning: {}:{line}: {display}; {details}", self.script))
+                let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
+                if self.warnings.add(*line, &text) {
+                    self.sink.line(format_args!("warning: {}:{line}: {text}", self.script))?;
+                }
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
-                self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))
+                let is_new = self.failures.add(*line, text);
+                if is_new {
+                    self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))?;
+                }
             }
-            _ => Ok(()),
+            Event::Stopped { .. } | Event::End { .. } => self.print_counts()?,
+            _ => {}
         }
+        Ok(())
     }
 }

@@ -11,7 +11,7 @@ use splitbrain_core::trace::{ScriptEvent, Sink};
 use splitbrain_core::wording::RunWarning;
 
 use crate::cluster::RunError;
-use crate::experiment::state::Experiment;
+use crate::experiment::state::{Experiment, MessageTally};
 
 /// The most gaps that an outcome lists. After that it only gets the first gap of each kind and impact.
 const MAX_GAPS: usize = 1_000;
@@ -28,6 +28,8 @@ pub struct GapLog {
     pending: Vec<(Gap, u64)>,
     /// The number of checks before the current command. A check may end before the gap that it has met is reported.
     earlier_checks: u64,
+    /// The warnings and failures that are events. Notes follow only the first of equal ones.
+    pub(super) annotated: MessageTally,
 }
 
 impl GapLog {
@@ -161,6 +163,9 @@ impl Experiment {
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
         self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
-        self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))
+        if self.gaps.annotated.add(line, &message) {
+            self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))?;
+        }
+        Ok(())
     }
 }

@@ -367,8 +367,10 @@ impl Experiment {
         };
         self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
-        self.print_origin(line, text, false)?;
-        self.print_stacks(text, program == Some(ProgramFailure::NotReady));
+        if self.gaps.annotated.add(line, text) {
+            self.print_origin(line, text, false)?;
+            self.print_stacks(text, program == Some(ProgramFailure::NotReady));
+        }
         Ok(())
     }
 

@@ -1,0 +1,81 @@
+//! Tests what `master` says about a script besides its results: counts of equal messages, and notes on what has run.
+
+use std::fs::File;
+use std::io::Read as _;
+
+use crate::golden::folder::{Folder, Said};
+use crate::support::binary::master_in;
+
+const CLUSTER: &str = "cluster servers=2 clients=1\n";
+
+/// Runs `master` in memory. `input` names the file that is its standard input.
+fn master(folder: &Folder, arguments: &[&str], input: Option<&str>) -> Said {
+    let mut master = master_in(folder.path());
+    master.current_dir(folder.path()).env("TMPDIR", folder.path()).arg("--in-process").args(arguments);
+    if let Some(input) = input {
+        master.stdin(File::open(folder.path().join(input)).unwrap());
+    }
+    folder.said(&master.output().unwrap())
+}
+
+#[test]
+fn equal_messages_of_a_loop_are_printed_once_and_counted() {
+    let script = format!("{CLUSTER}put c1 a 1\nrepeat 50\nexpect get c1 a == 2\nrestart s1\nend\n");
+    let said = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    assert_eq!(said.code, 1);
+    insta::assert_snapshot!(said.err.split("repeat: ").next().unwrap());
+}
+
+#[test]
+fn different_messages_of_a_loop_are_all_printed() {
+    let script = format!("{CLUSTER}repeat 3 as i\nput c1 a $i\nexpect get c1 a == 0\nend\n");
+    let said = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    assert_eq!((said.err.matches("failed: scripts/a:4").count(), said.err.matches("occurred").count()), (3, 0));
+}
+
+#[test]
+fn a_pipe_with_both_outputs_gets_a_warning_once() {
+    let folder = Folder::with(&[("a", &format!("{CLUSTER}restart s1\n"))]);
+    let (mut reader, writer) = std::io::pipe().unwrap();
+    let arguments = ["-v", "--in-process", "scripts/a"];
+    master_in(folder.path()).args(arguments).stdout(writer.try_clone().unwrap()).stderr(writer).status().unwrap();
+    let mut text = String::new();
+    reader.read_to_string(&mut text).unwrap();
+    assert_eq!(text.matches("is alive").count(), 1, "{text}");
+}
+
+#[test]
+fn a_single_run_says_which_of_several_values_it_takes() {
+    let script = "param n = 1 | 2\nparam v = a | b\ncluster servers=$n clients=1 protocol=raft,gossip\nput c1 x $v\n";
+    let folder = Folder::with(&[("a", script)]);
+    let notes = |options: &[&str]| {
+        let said = master(&folder, &[options, &["--deny-warnings", "scripts/a"]].concat(), None);
+        assert_eq!(said.code, 0, "{said:?}");
+        said.err
+    };
+    insta::assert_snapshot!(notes(&[]));
+    assert!(notes(&["--set", "n=2"]).contains("only with v=a;"));
+    assert_eq!(notes(&["--set", "n=2", "--set", "v=a", "--protocol", "raft"]), "");
+}
+
+#[test]
+fn a_redirected_script_is_named_but_its_name_does_not_choose_the_notation() {
+    let folder = Folder::with(&[("a.yaml", &format!("{CLUSTER}expect get c1 a == 1\n")), ("b", "heel\n")]);
+    assert!(master(&folder, &[], Some("scripts/a.yaml")).err.starts_with("failed: scripts/a.yaml:2: "));
+    assert!(master(&folder, &[], Some("scripts/b")).err.contains("--> scripts/b:1:1"));
+}
+
+#[test]
+fn a_redirected_script_says_when_it_includes_another_file() {
+    let folder = Folder::with(&[("a", "include setup\nget c1 x\n"), ("setup", &format!("{CLUSTER}put c1 x near\n"))]);
+    let missing = master(&folder, &[], Some("scripts/a"));
+    folder.write("setup", format!("{CLUSTER}put c1 x far\n"));
+    let both = master(&folder, &["--deny-warnings"], Some("scripts/a"));
+    assert_eq!((missing.code, both.code, both.out.as_str()), (2, 0, "x:far\n"));
+    insta::assert_snapshot!(missing.err + &both.err);
+
+    let named = master(&folder, &["scripts/a"], None);
+    assert_eq!((named.out.as_str(), named.err.as_str()), ("x:near\n", ""));
+    folder.write("a", folder.read("scripts/a"));
+    assert_eq!(master(&folder, &[], Some("a")).err, "");
+}
