@@ -303,12 +303,6 @@ impl<'r> ArgumentReader<'r> {
     /// `shapes`.
     fn groups(&mut self, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
         let words: Vec<_> = self.take_rest(first).iter().flat_map(split_at_bars).collect();
-        if let [only] = &words[..]
-            && looks_like_a_name(only.text)
-        {
-            self.report_no_choice(shapes, only);
-            return None;
-        }
         let mut groups: Vec<Vec<Target>> = Vec::new();
         let mut is_whole = true;
         for group in words.split(|word| word.text == "|") {
@@ -316,6 +310,11 @@ impl<'r> ArgumentReader<'r> {
             // An exclusion is one target that consists of all words of its group.
             let words_per_target = if self.find_except(group).is_some() { group.len() } else { 1 };
             for member in group.chunks(words_per_target) {
+                let is_last_word = words.last().is_some_and(|last| last.range == member[0].range);
+                if is_last_word && groups.len() == 1 && groups[0].is_empty() && looks_like_a_name(member[0].text) {
+                    self.report_no_choice(shapes, &member[0]);
+                    return None;
+                }
                 let Some(target) = self.targets(None, member).and_then(|mut targets| targets.pop()) else {
                     is_whole = false;
                     continue;
