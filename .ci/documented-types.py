@@ -19,7 +19,7 @@ SIGNATURES = [
 ]
 
 root = Path(__file__).parent.parent
-sources = [*root.glob("src/**/*.rs"), *root.glob("crates/*/src/**/*.rs")]
+sources = [*root.glob("src/**/*.rs"), *root.glob("crates/*/*/src/**/*.rs")]
 ours = {name for file in sources for name in DECLARATION.findall(file.read_text())}
 folder = Path(sys.argv[1])
 signatures, missing = 0, set()

@@ -10,8 +10,8 @@ use std::time::Instant;
 use mimalloc::MiMalloc;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{Counterexample, ScheduleOutcome, draw_schedule, run_schedule};
+use splitbrain_orchestrator::Interruption;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
-use splitbrain_sim::cluster::Interruption;
 
 /// The allocator of `master`, so that the figures are comparable.
 #[global_allocator]

@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 
 use mimalloc::MiMalloc;
 use splitbrain::{Options, run};
+use splitbrain_commands::TABLE;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
-use splitbrain_sim::experiment::TABLE;
 
 /// The allocator of `master`, because this program does the work of `master`.
 #[global_allocator]

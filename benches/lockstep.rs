@@ -22,14 +22,14 @@ use std::time::{Duration, Instant};
 
 use mimalloc::MiMalloc;
 use nix::unistd::Pid;
+use splitbrain_commands::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE};
 use splitbrain_core::base::{Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceHash};
-use splitbrain_host::platform::platform;
+use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
+use splitbrain_os::platform::platform;
 use splitbrain_process::Processes;
 use splitbrain_record::{RecordDestination, RunRecord};
 use splitbrain_script::{Source, parse};
-use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
-use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE};
 
 /// The allocator of `master`, because this program does the work of `master`.
 #[global_allocator]

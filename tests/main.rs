@@ -2,7 +2,7 @@
 //! the code.
 //!
 //! They are one program, because each test program links the whole of splitbrain again. `cargo test --test suite` runs
-//! all of them, and `cargo test --test suite sim::` one group. A group has the name of the crate that it tests. `trust`
+//! all of them, and `cargo test --test suite golden::` one group. A group has the name of the crate that it tests. `trust`
 //! and `project` span all crates. The directories without a `mod.rs` have the programs and data that tests run.
 
 mod checker;
@@ -13,13 +13,13 @@ mod explore;
 mod golden;
 mod grade;
 mod library;
+mod orchestrator;
 mod process;
 mod project;
 mod protocols;
-mod realtime;
 mod record;
 mod script;
-mod sim;
+mod standalone;
 mod supervisor;
 mod support;
 mod trust;

@@ -13,8 +13,8 @@ use splitbrain_explore::{
     FailingSchedule, FirstFailure, NOTHING_JUDGED, Plan, ScheduleCheck, ScheduleFault, Search, SearchSwitches,
     SeedRange, ServerInvariant, ServersUnderTest, StateView, Tally, draw_schedule, run_watched_schedule, search,
 };
+use splitbrain_orchestrator::Interruption;
 use splitbrain_protocols::{Consistency, MakeServer, Protocol};
-use splitbrain_sim::cluster::Interruption;
 
 use crate::library::script::ScriptRun;
 use crate::library::{Options, Outcome};

@@ -7,8 +7,8 @@ use splitbrain_core::trace::{Memory, Sink, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
 use splitbrain_explore::{FirstFailure, catch_quietly};
+use splitbrain_orchestrator::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
 use splitbrain_protocols::Protocol;
-use splitbrain_sim::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
 
 use crate::library::script::ScriptRun;
 

@@ -6,7 +6,7 @@ use std::thread::available_parallelism;
 
 use splitbrain_core::machine::Machine;
 use splitbrain_explore::{Scope, ScopeEnd, ScopeOutcome, ScopeSearch, ScopeSubject, StateView, search_scope};
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_orchestrator::Interruption;
 
 use crate::library::cluster::Cluster;
 

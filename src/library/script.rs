@@ -1,16 +1,16 @@
 //! Runs a script in memory.
 
+use splitbrain_commands::{
+    RunOptions, Script, SnapshotOutput, Statement, Transcript, check, own_program, parse_checked,
+    run_script_with_promises,
+};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
 use splitbrain_explore::{FirstFailure, Flaw, SearchSwitches, ServerInvariant};
+use splitbrain_orchestrator::{InMemory, Interruption};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
-use splitbrain_sim::cluster::{InMemory, Interruption};
-use splitbrain_sim::experiment::{
-    RunOptions, Script, SnapshotOutput, Statement, Transcript, check, own_program, parse_checked,
-    run_script_with_promises,
-};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::library::Outcome;

@@ -11,7 +11,7 @@ use splitbrain::{Options, run};
 use splitbrain_core::base::Verdict;
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_explore::run_schedule;
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_orchestrator::Interruption;
 
 /// Returns the name and the text of each witness, in the order of names.
 fn witnesses() -> Vec<(String, String)> {

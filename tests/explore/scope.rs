@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
 use splitbrain::{Cluster, Scope, ScopeEnd, ScopeOutcome};
+use splitbrain_commands::{Command, TABLE};
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Message, Outputs, Setup, Violation};
 use splitbrain_core::store::{Operation, Value};
@@ -17,6 +18,7 @@ use splitbrain_explore::{
     FirstFailure, LiveRun, RunEnd, ScopeSearch, ScopeSubject, ServerInvariant, ServersUnderTest, StateView,
     drive_schedule, run_schedule, search_scope,
 };
+use splitbrain_orchestrator::Interruption;
 use splitbrain_protocols::client::{ConsensusSession, EventualSession};
 use splitbrain_protocols::gossip::{self, GossipServer};
 use splitbrain_protocols::multi_paxos::{self, PaxosServer};
@@ -24,8 +26,6 @@ use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::LineParser;
-use splitbrain_sim::cluster::Interruption;
-use splitbrain_sim::experiment::{Command, TABLE};
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};

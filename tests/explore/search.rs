@@ -13,9 +13,9 @@ use splitbrain_explore::{
     Counterexample, FailingSchedule, FirstFailure, Plan, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally,
     TypeTally, draw_schedule, is_same_on_processes, run_schedule, run_watched_schedule, search,
 };
+use splitbrain_orchestrator::Interruption;
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
-use splitbrain_sim::cluster::Interruption;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};

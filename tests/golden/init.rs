@@ -71,7 +71,7 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let folder = repository(&[]);
     assert_eq!(init(&folder, &[]), 0);
     let said = folder.test(&["--strict", "--deny-warnings", "--no-earlier-rules"]);
-    assert_eq!(said.code, 0, "update src/bin/master/init: {}", said.out);
+    assert_eq!(said.code, 0, "update src/bin/master/subcommands/init: {}", said.out);
     assert_eq!(master(&folder, &["fmt", "--check", "scripts"]).code, 0);
     let workflow = folder.read(WORKFLOW);
     let commit = value(&workflow, "SPLITBRAIN_REV");

@@ -1,15 +1,15 @@
 //! Tests a protocol of a library user: with a machine and its messages, it runs in every kind of run.
 
 use splitbrain::Cluster;
+use splitbrain_commands::OutputForm;
 use splitbrain_core::base::{NodeName, Span, Time, Verdict};
 use splitbrain_core::machine::{self, Input, Machine, Message, Outputs, Payload, Violation};
 use splitbrain_core::trace::{Observer, TraceLines};
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::request::{Response, WriteOk};
 use splitbrain_core::wire::{Request, StateChange};
+use splitbrain_orchestrator::InMemory;
 use splitbrain_protocols::{Consistency, Protocol};
-use splitbrain_sim::cluster::InMemory;
-use splitbrain_sim::experiment::OutputForm;
 
 use crate::support::in_memory::{self, Run, Setup};
 use crate::support::messages::message;

@@ -13,9 +13,9 @@ use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
 use splitbrain_core::wire::control::{Inspect, InspectOk, PreVoteMode};
 use splitbrain_core::wire::{Request, StateChange};
 use splitbrain_explore::{SearchSwitches, ServersUnderTest, draw_schedule};
+use splitbrain_orchestrator::Interruption;
 use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
-use splitbrain_sim::cluster::Interruption;
 
 use crate::support::messages::message;
 

@@ -1,7 +1,7 @@
 //! Checks the rules about the source that the compiler does not enforce: layers inside a crate, import cycles, unique type
 //! names, where time and randomness enter, and the bounds on attributes that weaken the boundaries between crates.
 //!
-//! The tests read the text of `src` and `crates/*/src`. An import is any path that begins with `crate::`, `super::` or
+//! The tests read the text of `src` and `crates/*/*/src`. An import is any path that begins with `crate::`, `super::` or
 //! `self::`, also inside a function. Comments are ignored. Paths that a macro generates are not seen.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ type Layers = &'static [&'static [&'static str]];
 
 const LAYERS: &[(&str, Layers)] = &[
     (
-        "crates/core/src",
+        "crates/shared/core/src",
         &[
             &["base"],
             &["checks", "gap"],
@@ -26,9 +26,9 @@ const LAYERS: &[(&str, Layers)] = &[
             &["addresses", "gateway", "late_output", "node_options", "run_directory"],
         ],
     ),
-    ("crates/checker/src", &[&["history"], &["consistency"], &["workload"]]),
+    ("crates/main/checker/src", &[&["history"], &["consistency"], &["workload"]]),
     (
-        "crates/protocols/src",
+        "crates/main/protocols/src",
         &[
             &["client", "messages", "server_bug"],
             &["invariants", "replicated"],
@@ -37,7 +37,7 @@ const LAYERS: &[(&str, Layers)] = &[
         ],
     ),
     (
-        "crates/explore/src",
+        "crates/tools/explore/src",
         &[
             &["switches", "planted"],
             &["action"],
@@ -50,7 +50,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["invariant_tests"],
         ],
     ),
-    ("crates/sim/src", &[&["network"], &["cluster"], &["experiment"]]),
+    ("src/bin/master", &[&["arguments"], &["shared"], &["subcommands"]]),
 ];
 
 /// The largest number of files that may import each other in a cycle.
@@ -58,7 +58,7 @@ const LARGEST_CYCLE: usize = 3;
 
 /// The names of public types that may be defined more than once.
 const SHARED_NAMES: &[&str] = &[
-    // splitbrain-script has these types for any commands, and splitbrain-sim has them for its own.
+    // splitbrain-script has these types for any commands, and splitbrain-commands has them for its own.
     "Script",
     "Statement",
 ];
@@ -68,56 +68,63 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     // The output of standalone nodes is never compared. File times only tell a file from another one with its inode.
     (
         "SystemTime",
-        &["crates/disk/src/outside.rs", "crates/files", "crates/host/src/platform", "crates/realtime/src/system.rs"],
+        &[
+            "crates/unmodified/disk/src/outside.rs",
+            "crates/unmodified/files",
+            "crates/shared/os/src/platform",
+            "crates/tools/standalone/src/node/system.rs",
+        ],
     ),
     // The duration of golden tests and the progress of a search are only displayed. The supervisor enforces the step timeout.
     (
         "Instant::now",
         &[
-            "crates/realtime/src/system.rs",
-            "crates/sim/src/cluster/hosts/wall_clock.rs",
-            "crates/supervisor",
-            "crates/explore/src/search/processes.rs",
-            "crates/golden/src/wall_time.rs",
-            "src/bin/master/search_progress.rs",
+            "crates/tools/standalone/src/node/system.rs",
+            "crates/main/orchestrator/src/hosts/wall_clock.rs",
+            "crates/unmodified/supervisor",
+            "crates/tools/explore/src/search/processes.rs",
+            "crates/main/golden/src/wall_time.rs",
+            "src/bin/master/shared/search_progress.rs",
         ],
     ),
     // The golden test runner waits for another runner that writes the same files.
     (
         "thread::sleep",
         &[
-            "crates/container/src/removal.rs",
-            "crates/host/src/platform/posix",
-            "crates/process/src/listener.rs",
-            "crates/process/src/pipes.rs",
-            "crates/process/src/signals.rs",
-            "crates/process/src/stacks/collector.rs",
-            "crates/sim/src/cluster/hosts/waits.rs",
-            "crates/supervisor",
-            "crates/golden/src/wall_time.rs",
+            "crates/unmodified/container/src/removal.rs",
+            "crates/shared/os/src/platform/posix",
+            "crates/main/process/src/listener.rs",
+            "crates/main/process/src/pipes.rs",
+            "crates/main/process/src/signals.rs",
+            "crates/main/process/src/stacks/collector.rs",
+            "crates/main/orchestrator/src/hosts/waits.rs",
+            "crates/unmodified/supervisor",
+            "crates/main/golden/src/wall_time.rs",
         ],
     ),
     // Virtual time is measured in `Span`.
     (
         "time::Duration",
         &[
-            "crates/container",
-            "crates/debug",
-            "crates/host/src/platform",
-            "crates/explore/src/search/processes.rs",
-            "crates/process",
-            "crates/realtime",
-            "crates/sim/src/cluster/hosts",
-            "crates/supervisor",
-            "crates/sys/src/linux/cpu_clocks.rs",
-            "crates/console",
-            "crates/golden",
-            "crates/grade",
-            "crates/standalone",
+            "crates/unmodified/container",
+            "crates/tools/debug",
+            "crates/shared/os/src/platform",
+            "crates/tools/explore/src/search/processes.rs",
+            "crates/main/process",
+            "crates/main/orchestrator/src/hosts",
+            "crates/unmodified/supervisor",
+            "crates/shared/sys/src/linux/cpu_clocks.rs",
+            "crates/main/console",
+            "crates/main/golden",
+            "crates/tools/grade",
+            "crates/tools/standalone",
             "src/bin",
         ],
     ),
-    ("getrandom::", &["crates/host/src/platform/posix/descendants.rs", "crates/realtime/src/system.rs"]),
+    (
+        "getrandom::",
+        &["crates/shared/os/src/platform/posix/descendants.rs", "crates/tools/standalone/src/node/system.rs"],
+    ),
     ("thread_rng", &[]),
     ("RandomState", &[]),
     ("HashMap", &[]),
@@ -125,18 +132,18 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
 ];
 
 /// The only crate that may contain unsafe code.
-const UNSAFE_CRATE: &str = "crates/sys";
+const UNSAFE_CRATE: &str = "crates/shared/sys";
 
-/// A module or item, from the root of its crate: `["cluster", "replay"]`.
+/// A module or item, from the root of its crate: `["hosts", "memory"]`.
 type ItemPath = Vec<String>;
 
 /// The files that each file imports.
 type ImportGraph = BTreeMap<String, BTreeSet<String>>;
 
 struct SourceFile {
-    /// The path in the repository: `crates/sim/src/cluster/replay.rs`.
+    /// The path in the repository: `crates/main/orchestrator/src/replay.rs`.
     name: String,
-    /// The directory of the crate's `lib.rs` or `main.rs`: `crates/sim/src`.
+    /// The directory of the crate's `lib.rs` or `main.rs`: `crates/main/orchestrator/src`.
     crate_root: String,
     text: String,
     /// The text without comments.
@@ -145,7 +152,13 @@ struct SourceFile {
 
 impl SourceFile {
     fn new(name: &str, text: &str) -> Self {
-        let depth = if name.starts_with("crates/") || name.starts_with("src/bin/") { 3 } else { 1 };
+        let depth = if name.starts_with("crates/") {
+            4
+        } else if name.starts_with("src/bin/") {
+            3
+        } else {
+            1
+        };
         let crate_root = name.split('/').take(depth).collect::<Vec<_>>().join("/");
         let lines: Vec<_> = text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect();
         Self { name: name.to_owned(), crate_root, text: text.to_owned(), code: lines.join("\n") }
@@ -249,6 +262,12 @@ fn entries(directory: &str) -> BTreeSet<String> {
     entries.map(|entry| format!("{directory}/{}", entry.unwrap().file_name().display())).collect()
 }
 
+/// Returns the directories of all crates: `crates/GROUP/NAME`.
+fn crate_directories() -> Vec<String> {
+    let groups = entries("crates").into_iter().filter(|entry| in_repository(entry).is_dir());
+    groups.flat_map(|group| entries(&group)).collect()
+}
+
 /// Returns the source files of the root package and of all crates.
 fn source_files() -> &'static [SourceFile] {
     static FILES: LazyLock<Vec<SourceFile>> = LazyLock::new(read_source_files);
@@ -256,7 +275,7 @@ fn source_files() -> &'static [SourceFile] {
 }
 
 fn read_source_files() -> Vec<SourceFile> {
-    let mut pending: Vec<_> = entries("crates").iter().map(|directory| format!("{directory}/src")).collect();
+    let mut pending: Vec<_> = crate_directories().iter().map(|directory| format!("{directory}/src")).collect();
     pending.push("src".to_owned());
     let mut files = Vec::new();
     while let Some(path) = pending.pop() {
@@ -310,7 +329,7 @@ fn modules_import_only_from_lower_layers() {
 fn imports_are_resolved_from_the_crate_root() {
     let text = "use crate::a::{self, b::{C, D}};\nuse super::super::e::F; // crate::g\npub use self::h::I;\n\
                 fn f() { other_crate::j(); super::k(); }\nmod tests {\n    use crate::l;\n}";
-    let file = SourceFile::new("crates/sim/src/x/y.rs", text);
+    let file = SourceFile::new("crates/main/orchestrator/src/x/y.rs", text);
     let joined = |paths: Vec<ItemPath>| paths.iter().map(|path| path.join("::")).collect::<Vec<_>>();
     assert_eq!(joined(file.imports()), ["a", "a::b::C", "a::b::D", "e::F", "x::k"]);
     assert_eq!(joined(file.reexports()), ["x::y::h::I"]);
@@ -451,7 +470,7 @@ fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
 fn only_the_arch_modules_name_an_architecture_or_a_register() {
     const NAMES: [&str; 7] = ["target_arch", "x86_64", "aarch64", "iced_x86", "rip", "rsp", "rax"];
     let names_one = |file: &SourceFile, line: &str| {
-        let is_exempt = file.name.contains("/arch/") || file.name == "crates/supervisor/src/lib.rs";
+        let is_exempt = file.name.contains("/arch/") || file.name == "crates/unmodified/supervisor/src/lib.rs";
         !is_exempt && line.split(|character| !is_in_identifier(character)).any(|word| NAMES.contains(&word))
     };
     assert_none("move this into `arch/`", &lines_where(source_files(), names_one));
@@ -491,7 +510,7 @@ fn no_path_attribute_leaves_its_crate() {
 #[test]
 fn only_one_crate_may_contain_unsafe_code() {
     assert!(read("Cargo.toml").contains("[workspace.lints.rust]\nunsafe_code = \"forbid\""));
-    let packages = entries("crates").into_iter().chain(entries("tests/support")).chain([".".to_owned()]);
+    let packages = crate_directories().into_iter().chain(entries("tests/support")).chain([".".to_owned()]);
     let manifests = packages.filter(|package| package != UNSAFE_CRATE).map(|package| format!("{package}/Cargo.toml"));
     let without_lints: Vec<_> = manifests
         .filter(|manifest| in_repository(manifest).exists() && !read(manifest).contains("[lints]\nworkspace = true"))
@@ -502,8 +521,8 @@ fn only_one_crate_may_contain_unsafe_code() {
 #[test]
 fn the_architecture_page_lists_every_crate() {
     let page = read("docs/explanation/architecture.md");
-    let has_row = |directory: &str| page.contains(&format!("\n| [{}](", directory.trim_start_matches("crates/")));
-    let missing: Vec<_> = entries("crates").into_iter().filter(|directory| !has_row(directory)).collect();
+    let has_row = |directory: &str| page.contains(&format!("\n| [{}](", directory.rsplit('/').next().unwrap()));
+    let missing: Vec<_> = crate_directories().into_iter().filter(|directory| !has_row(directory)).collect();
     assert_none("the table in docs/explanation/architecture.md lacks", &missing);
 }
 

@@ -12,7 +12,7 @@ use splitbrain_core::base::{Verdict, limits};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
-use splitbrain_sim::cluster::Interruption;
+use splitbrain_orchestrator::Interruption;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
+use splitbrain_commands::TABLE;
 use splitbrain_script::Topic;
-use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
 use crate::support::binary::Run;
@@ -148,7 +148,7 @@ fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() 
         let file = path.file_name().unwrap().to_str().unwrap();
         let is_embedded = |name: &&str| !["architecture", "cli", "commands", "performance"].contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
-            assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/manual.rs");
+            assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/shared/manual.rs");
             let page = fs::read_to_string(&path).unwrap();
             let page: String = page.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
             assert!(help(&["help", "manual", file]).starts_with(&page), "{name}");

@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use splitbrain_sim::experiment::TABLE;
+use splitbrain_commands::TABLE;
 use tempfile::tempdir;
 use test_needs::needs;
 

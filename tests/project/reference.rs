@@ -3,10 +3,10 @@
 
 use std::process::Command;
 
+use splitbrain_commands::TABLE;
 use splitbrain_core::base::NodeKind;
 use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, Source, Topic, hint_in_yaml};
-use splitbrain_sim::experiment::TABLE;
 
 use crate::support::generated::assert_current;
 

@@ -7,16 +7,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
+use splitbrain_commands::OutputForm;
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::machine::Output;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{Death, Event, EventHeader, Interest, NodeEvent, Observer, OperationEvent, ScriptEvent};
 use splitbrain_core::wire::Completion;
 use splitbrain_explore::planted::{Bug, planted};
+use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
 use splitbrain_process::Processes;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
-use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
-use splitbrain_sim::experiment::OutputForm;
 
 use crate::support::in_memory::{Run, Setup, run};
 

@@ -43,7 +43,7 @@ fn the_documentation_names_every_kind_and_field() {
     let record = Place::new().record("out", &[], SMALL, 0);
     let objects = [record.objects("trace.jsonl"), record.objects("history.jsonl")].concat();
     let fields = objects.iter().flat_map(|object| object.as_object().expect("an object").keys().cloned());
-    let source = include_str!("../../crates/core/src/trace/event.rs");
+    let source = include_str!("../../crates/shared/core/src/trace/event.rs");
     // Each stands behind its number, in parentheses: `(13, "begun")`.
     let numbered = source.split('(').filter(|rest| rest.starts_with(|letter: char| letter.is_ascii_digit()));
     let kinds = numbered.filter_map(|rest| rest.split('"').nth(1).map(str::to_owned));

@@ -3,10 +3,10 @@
 //!
 //! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error.
 
+use splitbrain_commands::TABLE;
 use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
-use splitbrain_sim::experiment::TABLE;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use splitbrain_commands::TABLE;
 use splitbrain_script::{Notation, Source, format_source, parse, schema};
-use splitbrain_sim::experiment::TABLE;
 
 use crate::golden::folder::{Folder, Said};
 use crate::support::binary::master_in;

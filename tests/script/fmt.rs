@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use splitbrain_commands::{Script, TABLE, listed_protocols};
 use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
-use splitbrain_sim::experiment::{Script, TABLE, listed_protocols};
 
 use crate::golden::folder::{Folder, Said};
 use crate::support::binary::{Run, golden, master_in};

@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use proptest::prelude::*;
+use splitbrain_commands::TABLE;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
-use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use splitbrain_commands::TABLE;
 use splitbrain_script::{Notation, Source, Statement, convert, parse, reformat};
-use splitbrain_sim::experiment::TABLE;
 
 use crate::support::files::scripts;
 

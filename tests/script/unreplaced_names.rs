@@ -1,7 +1,7 @@
 //! Tests the warnings about a `$name` that nothing replaces.
 
+use splitbrain_commands::TABLE;
 use splitbrain_script::{Source, parse};
-use splitbrain_sim::experiment::TABLE;
 
 const BUILT_IN: &str = "cluster servers=3 clients=1\nlet n = 3\nlet N = 2\n";
 const SERVICE: &str = "run \"sleep 9\" network=ip\ncluster service=db servers=3\nlet n = db1\n";

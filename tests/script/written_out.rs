@@ -6,9 +6,9 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use splitbrain_commands::{Statement, TABLE};
 use splitbrain_core::base::{Draw, Rng};
 use splitbrain_script::{Source, parse};
-use splitbrain_sim::experiment::{Statement, TABLE};
 use test_series::one_of;
 
 const CASES: u64 = 3_000;

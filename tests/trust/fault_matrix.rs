@@ -8,8 +8,8 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value as Json;
+use splitbrain_commands::TABLE;
 use splitbrain_script::{Syntax, Topic};
-use splitbrain_sim::experiment::TABLE;
 use tempfile::TempDir;
 
 use crate::support::binary::{golden, master_in};

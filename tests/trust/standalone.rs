@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use crate::realtime::standalone::harness::{Cluster, Plan, ended, under_both};
+use crate::standalone::harness::{Cluster, Plan, ended, under_both};
 use crate::support::files::files_below;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
@@ -253,8 +253,7 @@ fn an_interrupted_bootstrap_binds_a_directory_once_another_server_has_seen_it() 
 fn a_directory_of_the_first_release_refuses_more_servers() {
     under_both(|protocol| {
         let site = Site::new(protocol);
-        let old =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/realtime/standalone/folders_of_format_1").join(protocol);
+        let old = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/standalone/folders_of_format_1").join(protocol);
         fs::create_dir_all(site.cluster.data(1)).unwrap();
         for name in files_below(&old) {
             fs::copy(old.join(&name), site.cluster.data(1).join(name)).unwrap();

@@ -6,10 +6,10 @@ use std::rc::Rc;
 
 use splitbrain_console::{erase_progress, show_progress_bar};
 use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted};
-use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_standalone::arguments::{BenchArguments, BenchFormat};
 use splitbrain_standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
+use splitbrain_standalone::node::engine::FatalError;
+use splitbrain_standalone::node::options::StandaloneOptions;
 
 use crate::page;
 

@@ -12,9 +12,9 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::{PROTOCOLS, node};
-use splitbrain_realtime::options::StandaloneOptions;
 use splitbrain_standalone::arguments::{ClientArguments, ClientSubcommand};
 use splitbrain_standalone::console;
+use splitbrain_standalone::node::options::StandaloneOptions;
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
 /// takes for unknown subcommands.

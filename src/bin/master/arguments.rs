@@ -8,13 +8,14 @@ mod maelstrom;
 mod records;
 mod run;
 mod shared;
+pub mod short_help;
 mod test;
 
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use splitbrain_sim::experiment::HELP_WIDTH;
+use splitbrain_commands::HELP_WIDTH;
 
 pub use crashes::CrashesArguments;
 pub use debug::DebugArguments;

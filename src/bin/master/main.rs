@@ -1,57 +1,28 @@
 //! `master`: parses the command line, and runs the subcommand.
 //!
-//! Each subcommand has a file of its own. It calls the library, and its verdict becomes the exit code.
+//! `arguments` defines the command line, `subcommands` has a module for each subcommand, and `shared` has what
+//! several of them need.
 
-mod answers;
 mod arguments;
-mod check;
-mod check_process;
-mod common;
-mod compare;
-mod completions;
-mod crashes;
-mod debug;
-mod doctor;
-mod explore;
-mod explore_scope;
-mod findings;
-mod fmt;
-#[cfg(target_os = "linux")]
-mod grade;
-mod help;
-mod history;
-mod init;
-mod maelstrom;
-mod man;
-mod manual;
-mod memory;
-mod merge;
-mod nemesis;
-mod node;
-mod notes;
-mod picture_watch;
-mod repeat;
-mod replay;
-mod run;
-mod schema;
-mod search_progress;
-mod short_help;
-mod show;
-mod snapshots;
-mod syscalls;
-mod test;
+mod shared;
+mod subcommands;
 
 use std::path::Path;
 use std::process::ExitCode;
 
-use arguments::{MaelstromCommand, MasterArguments, MasterCommand};
+use arguments::{MaelstromCommand, MasterArguments, MasterCommand, short_help};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
-use common::{explain, tell};
 use mimalloc::MiMalloc;
+use shared::common::{self, explain, tell};
+use shared::memory;
 use splitbrain_console::colour::{exit_with, with_suggestion};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
-use splitbrain_host::{diagnostic_log, features, signals};
+use splitbrain_os::{diagnostic_log, features, signals};
+use subcommands::{
+    check, compare, completions, crashes, debug, doctor, explore, fmt, help, history, init, maelstrom, man, node,
+    replay, run, schema, show, test,
+};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -85,8 +56,8 @@ fn main() -> ExitCode {
         Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]
-        Some(MasterCommand::Grade(arguments)) if splitbrain_host::platform::platform().is_linux() => {
-            grade::grade(&arguments)
+        Some(MasterCommand::Grade(arguments)) if splitbrain_os::platform::platform().is_linux() => {
+            subcommands::grade::grade(&arguments)
         }
         Some(MasterCommand::Grade(_)) => Err(features::needs_linux("grade submissions").into()),
         Some(MasterCommand::Compare(arguments)) => compare::compare(&arguments),
@@ -94,7 +65,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Show(arguments)) => show::show(&arguments),
         Some(MasterCommand::Explore(arguments)) if arguments.plant == Some(None) => help::list_planted_bugs(),
         Some(MasterCommand::Explore(arguments)) => match arguments.scope {
-            Some(scope) => explore_scope::explore_scope(scope, &arguments),
+            Some(scope) => explore::scope::explore_scope(scope, &arguments),
             None => explore::explore(&arguments),
         },
         Some(MasterCommand::Debug(arguments)) => debug::debug(arguments),

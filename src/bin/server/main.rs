@@ -12,12 +12,12 @@ use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_protocols::{PROTOCOLS, Protocol, node};
-use splitbrain_realtime::engine::FatalError;
-use splitbrain_realtime::folder::{ServerFolder, ServerFolderError};
-use splitbrain_realtime::founding::Quorum;
-use splitbrain_realtime::options::StandaloneOptions;
-use splitbrain_realtime::server::ServerOptions;
 use splitbrain_standalone::arguments::{ServerArguments, default_data};
+use splitbrain_standalone::node::engine::FatalError;
+use splitbrain_standalone::node::folder::{ServerFolder, ServerFolderError};
+use splitbrain_standalone::node::founding::Quorum;
+use splitbrain_standalone::node::options::StandaloneOptions;
+use splitbrain_standalone::node::server::ServerOptions;
 use splitbrain_standalone::{console, resizing};
 
 // Evicting old blocks fragments the heap of glibc's allocator, which makes all later allocations slower.

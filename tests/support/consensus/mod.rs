@@ -9,15 +9,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::rc::Rc;
 
+use splitbrain_commands::OutputForm;
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::ledger::RequestId;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{Event, EventHeader, Observer, OperationEvent, ScriptEvent};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
+use splitbrain_orchestrator::InMemory;
 use splitbrain_protocols::Protocol;
-use splitbrain_sim::cluster::InMemory;
-use splitbrain_sim::experiment::OutputForm;
 
 use crate::support::in_memory::{self, Setup};
 

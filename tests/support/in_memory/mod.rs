@@ -1,12 +1,12 @@
 //! Runs of whole scripts through the library, with what they print kept.
 
+use splitbrain_commands::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, run_script};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TraceLines};
+use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
 use splitbrain_script::Source;
-use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
-use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, run_script};
 
 /// What came of a run.
 pub struct Run {

@@ -14,7 +14,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use splitbrain_sim::experiment::TABLE;
+use splitbrain_commands::TABLE;
 
 use crate::support::files::files_below;
 

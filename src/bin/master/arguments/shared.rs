@@ -5,9 +5,9 @@ use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
 use splitbrain_core::base::{SystemError, limits, whole_number};
 use splitbrain_core::gap::WarningPolicy;
+use splitbrain_orchestrator::Interruption;
 use splitbrain_process::{TimeMode, WallLimit};
 use splitbrain_script::Assignment;
-use splitbrain_sim::cluster::Interruption;
 
 /// Whom a report is for: people, or programs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

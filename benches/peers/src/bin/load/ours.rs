@@ -11,9 +11,9 @@ use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_protocols::Protocol;
 use splitbrain_protocols::node::DEFAULT_CLUSTER;
-use splitbrain_realtime::client::{ClientHandle, run_here};
-use splitbrain_realtime::cluster::ClusterAddresses;
-use splitbrain_realtime::options::{HandshakeSlots, RemarkPrinter, ShownMessages, StandaloneOptions};
+use splitbrain_standalone::node::client::{ClientHandle, run_here};
+use splitbrain_standalone::node::cluster::ClusterAddresses;
+use splitbrain_standalone::node::options::{HandshakeSlots, RemarkPrinter, ShownMessages, StandaloneOptions};
 use tokio::task::spawn_local;
 
 use crate::system::{Connecting, Failure};

@@ -1,0 +1,292 @@
+//! Checks a script against the protocols that its servers run: commands about leaders, and types of messages.
+//!
+//! For the built-in protocols both are known, and a script for several of them must be valid under each. A user's own
+//! program may have a leader and any types of messages, so it is not checked.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_script as script;
+use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, nearest_choice};
+
+use crate::command::{LeaderUse, Script, Statement};
+use crate::commands::TABLE;
+use crate::commands::fault_periods::check_fault_periods;
+use crate::commands::stalls::{check_stalled_node, check_stalls};
+use crate::request_check::RequestCheck;
+use crate::service_check::{check_listed_services, check_roles, check_service, named_services};
+use crate::state::{DEFAULT_SEED, Settings};
+
+/// Parses a script, and gives its statements to `check`.
+///
+/// # Errors
+/// The syntax errors, or else those that `check` finds.
+pub fn parse_checked(
+    source: &Source,
+    check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>,
+) -> Result<Script, DiagnosticReport> {
+    script::parse_with(&TABLE, source, check)
+}
+
+/// Returns the errors of a script. `chosen` is the protocol of the command line, which takes precedence over the
+/// protocols of the script.
+#[must_use]
+pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec<Diagnostic> {
+    // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
+    let any_type = statements.iter().any(|statement| statement.action.node_spec().is_some());
+    let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
+    let mut diagnostics = Vec::new();
+    let (mut is_networked, mut tells_leader) = (false, false);
+    let mut requests = RequestCheck::default();
+    let (services, mut program) = (named_services(statements), None);
+    let servers = joined_nodes(statements).into_iter().filter(|node| node.is_server()).collect();
+    let mut is_in_block = false;
+    for statement in statements {
+        diagnostics.extend(check_stalled_node(statement, &services).or_else(|| check_arguments(statement)));
+        match statement.command.phase {
+            Phase::Block => is_in_block = true,
+            Phase::BlockEnd => is_in_block = false,
+            _ if is_in_block => diagnostics.extend(check_in_block(statement)),
+            _ => {}
+        }
+        let spec = statement.action.node_spec();
+        if let Some(spec) = &spec {
+            program = Some(spec.clone());
+            is_networked = spec.network.is_some();
+            if is_networked && let Some(chosen) = chosen {
+                diagnostics.push(refuse_protocol(statement, chosen));
+            }
+        }
+        diagnostics.extend(check_service(statement, program.as_ref(), &services));
+        diagnostics.extend(check_listed_services(statement, &services));
+        tells_leader |= statement.action.facts().tells_leader;
+        // A `role` without `of` is an error of its own, which later lines need not repeat.
+        if let Some(error) = check_roles(statement, &services, &servers, tells_leader) {
+            diagnostics.push(error);
+        } else if is_networked && let Some(error) = check_reported_status(statement) {
+            diagnostics.push(error);
+        } else if is_networked && !tells_leader {
+            diagnostics.extend(check_leader_command(statement));
+        }
+        let without_network = if is_networked { None } else { check_network(statement) };
+        diagnostics.extend(without_network.or_else(|| requests.check(statement)));
+        requests.note(statement);
+        let listed = statement.action.facts().protocols;
+        if !listed.is_empty() {
+            protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
+        } else if spec.is_some() {
+            diagnostics.extend(check_own_program(statement, &protocols));
+            // The user's own program may have a leader and any types of messages.
+            protocols.clear();
+        }
+        for protocol in &protocols {
+            diagnostics.extend(check_leadership(statement, protocol, &protocols));
+            if !any_type {
+                diagnostics.extend(check_message_types(statement, protocol));
+            }
+        }
+    }
+    diagnostics.extend(check_fault_periods(statements));
+    if diagnostics.is_empty() {
+        diagnostics.extend(check_stalls(statements, &services));
+    }
+    diagnostics
+}
+
+/// Returns the error in the arguments of a command, or of a command that is nested in it.
+pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
+    statement.and_nested().find_map(|one| one.action.argument_error(one.place)).or_else(|| {
+        let (words, place) =
+            statement.and_nested().skip(1).find_map(|one| Some((one.action.facts().needs_own_line?, one.place)))?;
+        let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
+        Some(Diagnostic::new(text, place).label("put this command on a line of its own"))
+    })
+}
+
+/// Refuses a command in a `par` block that would delay the start of the lines after it.
+#[must_use]
+pub fn check_in_block(statement: &Statement) -> Option<Diagnostic> {
+    if !statement.action.facts().takes_time {
+        return None;
+    }
+    let error =
+        Diagnostic::new(format!("this `{}` is not allowed inside `par`", statement.typed_name), statement.place);
+    Some(error.label("it lets time pass").help("run this command outside the block"))
+}
+
+/// Returns the first error of a command in a script for these protocols.
+pub(super) fn check_command(statement: &Statement, protocols: &[&'static Protocol]) -> Option<Diagnostic> {
+    let check = |protocol: &&Protocol| {
+        check_leadership(statement, protocol, protocols).or_else(|| check_message_types(statement, protocol))
+    };
+    protocols.iter().find_map(check)
+}
+
+/// Returns the protocols that the script lists, in its order. Servers run the first one. Returns an empty list if the
+/// script lists none.
+#[must_use]
+pub fn listed_protocols(statements: &[Statement]) -> Vec<&'static Protocol> {
+    statements.iter().flat_map(|statement| statement.action.facts().protocols).copied().collect()
+}
+
+/// Returns the seed of a script, if the command line names none.
+#[must_use]
+pub fn seed_of(statements: &[Statement]) -> u64 {
+    statements.iter().find_map(|statement| statement.action.facts().seed).unwrap_or(DEFAULT_SEED)
+}
+
+/// Returns the first command that makes servers run a user's own program.
+pub fn own_program(statements: &[Statement]) -> Option<&Statement> {
+    let mut statements = statements.iter().flat_map(Statement::and_nested);
+    statements.find(|statement| statement.action.node_spec().is_some())
+}
+
+/// Returns the first command that makes servers run a program that uses TCP or UDP.
+pub fn networked_program(statements: &[Statement]) -> Option<&Statement> {
+    let mut statements = statements.iter().flat_map(Statement::and_nested);
+    statements.find(|statement| statement.action.node_spec().is_some_and(|spec| spec.network.is_some()))
+}
+
+/// Returns the command lines that a script gives to clients.
+pub fn client_programs(statements: &[Statement]) -> impl Iterator<Item = Vec<String>> {
+    let specs = statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.node_spec());
+    specs.map(|spec| spec.client).filter(|words| !words.is_empty())
+}
+
+/// Returns the names of the snapshots in a script, including those that a run may not reach.
+#[must_use]
+pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
+    statements
+        .iter()
+        .flat_map(Statement::and_nested)
+        .filter_map(|statement| statement.action.facts().snapshot_name)
+        .collect()
+}
+
+/// Returns the servers, and then the clients, that a script joins.
+#[must_use]
+pub fn joined_nodes(statements: &[Statement]) -> Vec<NodeName> {
+    let mut settings = Settings::default();
+    for statement in statements {
+        statement.action.prepare(&mut settings);
+    }
+    settings.members.into_iter().chain(settings.clients).collect()
+}
+
+/// Refuses `run` in a script for several protocols: the script is run once for each, and the program would be the same
+/// every time.
+fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic> {
+    if listed.len() <= 1 {
+        return None;
+    }
+    Some(
+        Diagnostic::new("`run` cannot be combined with a list of several protocols", run.place)
+            .label("servers run this program, whichever protocol is chosen")
+            .help("name at most one protocol; with `run`, the protocol only determines which commands are allowed"),
+    )
+}
+
+/// Returns the error for choosing a protocol on the command line although `run` makes servers use TCP or UDP.
+fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
+    let message = format!("`run` conflicts with --protocol {}: both choose the server program", chosen.name);
+    Diagnostic::new(message, run.place).label("these servers use TCP or UDP").help("remove --protocol")
+}
+
+/// Refuses a command about leaders if servers use TCP or UDP, and no `role` command before it tells how to find the
+/// leader.
+fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
+    let asking = statement.and_nested().find(|one| needs_leader(one))?;
+    let diagnostic =
+        Diagnostic::new("cannot determine the leader", asking.place).label("these servers do not report their role");
+    Some(diagnostic.help("add `role \"COMMAND\"` before this line; COMMAND must exit with status 0 only on the leader"))
+}
+
+/// Returns whether a command needs to know who leads. The command that is nested in it does not count.
+pub(super) fn needs_leader(statement: &Statement) -> bool {
+    let names_one = statement.roles().any(Role::needs_a_leader);
+    names_one || statement.action.facts().leader_use.is_some()
+}
+
+/// Refuses an expectation that needs servers to report their role or term. Those that use TCP or UDP do not.
+fn check_reported_status(statement: &Statement) -> Option<Diagnostic> {
+    let (message, label, help) = match statement.action.facts().leader_use? {
+        LeaderUse::LastingExpectation => (
+            "`for` cannot watch the leader of these servers",
+            "they do not report their role, so a brief change would go unnoticed",
+            "to check at intervals, define `role`, and put `expect leader ...` and `wait 1s` into a `repeat` block",
+        ),
+        LeaderUse::Term => (
+            "cannot use `expect term` with servers that use TCP or UDP",
+            "they do not report a term",
+            "ask the program itself, with `expect exec s1 \"COMMAND\" == TEXT`",
+        ),
+        LeaderUse::WholeCommand | LeaderUse::ClusterOptions | LeaderUse::Expectation => return None,
+    };
+    Some(Diagnostic::new(message, statement.place).label(label).help(help))
+}
+
+/// Refuses a command that needs nodes with a network of their own, if there are none.
+fn check_network(statement: &Statement) -> Option<Diagnostic> {
+    let running = statement.and_nested().find(|one| one.action.facts().needs.network)?;
+    let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
+    let diagnostic = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
+    Some(diagnostic.help(
+        "add `run \"COMMAND\" network=ip` (in YAML, `- run: {command: COMMAND, network: ip}`) before the servers start, \
+         or `network=localhost` for programs that share one machine",
+    ))
+}
+
+/// Refuses a command about leaders under a protocol without one. `listed` are the protocols of the script.
+fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Protocol]) -> Option<Diagnostic> {
+    if protocol.consistency == Consistency::Consensus {
+        return None;
+    }
+    let name = protocol.name;
+    let mut roles = statement.and_nested().flat_map(|statement| statement.roles());
+    let role = roles.find(|role| role.needs_a_leader());
+    let message = match role {
+        Some(role) => format!("the role `{}` does not exist in {name}", role.word()),
+        None => statement.and_nested().find_map(|one| error_without_leader(one, name))?,
+    };
+    let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
+    let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
+    let also = role.map_or("", |_| "\nor select servers with `all`, `majority`, `minority` or `random`");
+    let help = if listed.len() > 1 {
+        format!("remove {name} from the protocols that this script declares{also}")
+    } else {
+        format!("use a protocol that has a leader: {}{also}", leading.join(" or "))
+    };
+    let label = format!("this command needs a leader, but {name} has none");
+    let diagnostic = Diagnostic::new(message, statement.place).label(label).help(help);
+    Some(diagnostic)
+}
+
+fn error_without_leader(statement: &Statement, protocol: &str) -> Option<String> {
+    let command = statement.command.name;
+    Some(match statement.action.facts().leader_use? {
+        LeaderUse::WholeCommand => format!("`{command}` does not apply to {protocol}, which has no leader"),
+        LeaderUse::ClusterOptions => format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"),
+        LeaderUse::Expectation | LeaderUse::LastingExpectation => format!("cannot use `expect leader` with {protocol}"),
+        LeaderUse::Term => format!("cannot use `expect term` with {protocol}, which has no terms or ballots"),
+    })
+}
+
+/// Refuses a type of messages that no node sends under this protocol.
+fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Diagnostic> {
+    let known = || protocol.all_message_types();
+    let unknown =
+        statement.and_nested().flat_map(|one| &one.message_types).find(|typed| known().all(|known| known != *typed))?;
+    let near = nearest_choice(unknown, known()).map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
+    let owners = PROTOCOLS.iter().filter(|other| other.all_message_types().any(|known| known == unknown));
+    let owners: Vec<_> = owners.map(|owner| owner.name).collect();
+    let elsewhere = if owners.is_empty() {
+        String::new()
+    } else {
+        format!("`{unknown}` messages exist only in {}\n", owners.join(" and "))
+    };
+    let listed: Vec<_> = known().collect();
+    let diagnostic =
+        Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
+            .label(format!("this command refers to `{unknown}` messages, which {} never sends", protocol.name))
+            .help(format!("{elsewhere}{near}valid message types for {}: {}", protocol.name, listed.join(", ")));
+    Some(diagnostic)
+}

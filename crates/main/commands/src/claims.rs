@@ -1,0 +1,431 @@
+//! Checks whether a claim of `expect` holds now, and shows the state that decides it.
+//!
+//! A check changes nothing and takes no time.
+//!
+//! Deliberately missing: claims about `get` and `exec`, which take time, and counts of messages, which have a
+//! starting point. `expectations.rs` checks them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::gap::GapKind;
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::store::Value;
+use splitbrain_core::trace::Death;
+use splitbrain_core::wire::control::Part;
+use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
+use splitbrain_protocols::replicated::ReportedStatus;
+use splitbrain_script::{Claim, NumberCondition, without_punctuation};
+
+use crate::inspection::{
+    Inspected, StoreEntries, chain_length, first_lines, group_equal, inspect, inspect_all, names, quoted, store_entries,
+};
+use crate::state::{Experiment, NamedOperation};
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
+
+/// What a claim has found if one of its roles matches nobody.
+const NO_SERVER: &str = "no such server";
+
+/// The result of checking a claim.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckResult {
+    /// Whether the claim holds. `None` if this cannot be determined, for example because a server is dead. Then neither
+    /// the claim nor its negation passes: otherwise every `expect not` would pass once all servers are dead.
+    pub holds: Option<bool>,
+    /// What was found, in a few words.
+    pub found: String,
+    /// The state that decided the result, line by line.
+    pub state: Vec<String>,
+    /// Set if the script or a limit, and not the servers, is why the claim cannot be determined.
+    pub gap: Option<GapKind>,
+}
+
+impl CheckResult {
+    /// Creates a result that is certain.
+    pub fn new(holds: bool, found: impl Into<String>) -> Self {
+        Self { holds: Some(holds), found: found.into(), state: Vec::new(), gap: None }
+    }
+
+    /// Creates a result that cannot be determined. `found` says why.
+    pub fn unknown(found: impl Into<String>) -> Self {
+        Self { holds: None, found: found.into(), state: Vec::new(), gap: None }
+    }
+
+    /// Creates a result that makes the run undecided. `found` has the cause and the remedy.
+    pub fn undecided(kind: GapKind, found: impl Into<String>) -> Self {
+        Self { gap: Some(kind), ..Self::unknown(found) }
+    }
+
+    /// Creates the result of a check that would pass only because a word is taken with its quotes.
+    pub fn depending_on_quotes(word: &str) -> Self {
+        let (word, bare) = (quoted(word), quoted(without_punctuation(word)));
+        let found = format!("`{bare}`, but the check is about `{word}`, with the punctuation; write `{bare}`");
+        Self::undecided(GapKind::Inconclusive, found)
+    }
+
+    /// Adds the first lines of the state that decided the result. `unit` is what a line describes.
+    fn with_state(self, state: Vec<String>, unit: &str) -> Self {
+        let count = state.len();
+        Self { state: first_lines(state, count, unit), ..self }
+    }
+}
+
+/// Checks a claim about the servers that it names. If it names none, the claim is about all servers that are alive and
+/// not paused.
+pub fn check_claim(
+    experiment: &mut Experiment,
+    claim: &Claim,
+    named: Option<&[NodeName]>,
+) -> Result<CheckResult, RunError> {
+    let servers = named.unwrap_or_default();
+    match claim {
+        // `expectations.rs` checks these claims itself, because they take time.
+        Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => {
+            unreachable!("it takes time")
+        }
+        Claim::Messages(_) => unreachable!("it has a counter"),
+        Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) | Claim::LeaderTerm(_)
+            if !can_see_roles(experiment) =>
+        {
+            Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
+        }
+        Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
+        Claim::Leader(_) => Ok(check_leader(experiment, |leader| servers.contains(&leader))),
+        Claim::OtherLeader(_) => Ok(check_leader(experiment, |leader| !servers.contains(&leader))),
+        Claim::Term(_, wanted) => check_each(servers, |server| check_term(experiment, server, *wanted)),
+        Claim::LeaderTerm(wanted) => Ok(check_leader_term(experiment, *wanted)),
+        Claim::Alive(_) => check_each(servers, |server| Ok(check_alive(experiment, server))),
+        Claim::Store { key, value, .. } => check_each(servers, |server| check_value(experiment, server, key, value)),
+        Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
+        Claim::Answered(name) => Ok(check_answered(experiment, name)),
+        Claim::Prefix(_) => match *servers {
+            [part, whole] if part == whole => {
+                Ok(CheckResult::unknown(experiment.render(format_args!("that both sides are {part}"))))
+            }
+            [part, whole] => check_prefix(experiment, part, whole),
+            _ => Ok(CheckResult::unknown(NO_SERVER)),
+        },
+        Claim::StoresEqual(_) => {
+            let stores = inspect_all(experiment, &servers_of(experiment, named), store_entries)?;
+            Ok(experiment
+                .settings
+                .services
+                .describe(|| check_equal(stores, "store", |stores| (differing_keys(stores), "key"))))
+        }
+        Claim::ChainsEqual(_) => {
+            let chains = inspect_all(experiment, &servers_of(experiment, named), SimulatedCluster::inspect_chain)?;
+            Ok(experiment
+                .settings
+                .services
+                .describe(|| check_equal(chains, "chain", |chains| (differing_blocks(chains), "line"))))
+        }
+    }
+}
+
+/// Returns whether a claim holds now, or `None` if this cannot be determined. Stores and chains are compared by
+/// summaries if every server has one: `expect … within` checks a claim many times, and would read the whole state each
+/// time.
+pub fn claim_holds(
+    experiment: &mut Experiment,
+    claim: &Claim,
+    named: Option<&[NodeName]>,
+) -> Result<Option<bool>, RunError> {
+    let part = match claim {
+        Claim::StoresEqual(_) => Part::Store,
+        Claim::ChainsEqual(_) => Part::Chain,
+        _ => return Ok(check_claim(experiment, claim, named)?.holds),
+    };
+    let servers = servers_of(experiment, named);
+    let summaries = inspect_all(experiment, &servers, |cluster, server| cluster.summarize(server, part))?;
+    let summaries: Result<Vec<_>, _> = summaries.into_iter().map(|(_, summary)| summary.shown()).collect();
+    match summaries.as_deref() {
+        Ok([first, others @ ..]) => Ok(Some(others.iter().all(|other| other == first))),
+        // Some server has no summary, so the whole state decides.
+        Ok([]) | Err(_) => Ok(check_claim(experiment, claim, named)?.holds),
+    }
+}
+
+/// Returns the servers that a claim is about: those that it names, or all that can show their state now.
+pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
+    let cluster = &experiment.cluster;
+    let is_running = |server: &NodeName| cluster.is_running(*server) && !cluster.capabilities(*server).network;
+    named.map_or_else(|| experiment.servers.iter().copied().filter(is_running).collect(), <[_]>::to_vec)
+}
+
+/// Returns the state of all servers that the master knows without a request. While it does not change, no claim about
+/// the state of servers changes its result. Returns `None` if a server reports no digest, because its store may then
+/// change unnoticed.
+pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> {
+    let cluster = &experiment.cluster;
+    let look = |&server: &NodeName| {
+        let (is_alive, is_paused) = (cluster.is_alive(server), cluster.is_paused(server));
+        let (digest, status) = (cluster.digest(server), cluster.reported_status(server));
+        let shows_changes = !is_alive || is_paused || digest.is_some();
+        shows_changes.then_some((server, is_alive, is_paused, digest, status))
+    };
+    experiment.servers.iter().map(look).collect::<Option<Vec<_>>>()
+}
+
+/// Returns whether the master would know of a leader. Programs for Maelstrom have no way to report one.
+fn can_see_roles(experiment: &Experiment) -> bool {
+    let mut servers = experiment.servers.iter();
+    experiment.settings.leader_command.is_some()
+        || !servers.any(|server| experiment.cluster.runs_foreign_program(*server))
+        || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
+}
+
+/// Checks a claim about each of some servers. If it holds for only some, neither it nor its negation passes.
+fn check_each(
+    servers: &[NodeName],
+    mut check: impl FnMut(NodeName) -> Result<CheckResult, RunError>,
+) -> Result<CheckResult, RunError> {
+    let results = servers.iter().map(|server| check(*server)).collect::<Result<Vec<_>, _>>()?;
+    if let Some(undecided) = results.iter().find(|result| result.gap.is_some()) {
+        return Ok(undecided.clone());
+    }
+    let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
+    let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
+    let found: Vec<_> = results.into_iter().map(|result| result.found).collect();
+    Ok(CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) })
+}
+
+fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
+    let is_alive = experiment.cluster.runs_program(server);
+    let state = if is_alive { "alive".to_owned() } else { describe_death(experiment, server) };
+    CheckResult::new(is_alive, experiment.render(format_args!("{server} is {state}")))
+}
+
+/// Checks the value of a key in a server's own store. A missing key has the value `ERR_KEY`, as for a `get`.
+fn check_value(
+    experiment: &mut Experiment,
+    server: NodeName,
+    key: &str,
+    wanted: &str,
+) -> Result<CheckResult, RunError> {
+    let store = match inspect(experiment, server, SimulatedCluster::inspect_store)?.shown() {
+        Ok(store) => store,
+        Err(why) => return Ok(CheckResult::unknown(experiment.render(format_args!("{server} {why}")))),
+    };
+    // Consoles and workloads also write keys that are no strings. A script names them as they are printed.
+    let value_of = |key: &str| {
+        let entries = store.iter().filter(|(known, _)| known.to_string() == key);
+        entries.min_by_key(|(known, _)| !matches!(known, Value::Text(_))).map(|(_, value)| value.to_string())
+    };
+    let found = match value_of(key) {
+        Some(found) => found,
+        None if value_of(without_punctuation(key)).is_some() => return Ok(CheckResult::depending_on_quotes(key)),
+        None => ErrorCode::KEY_DOES_NOT_EXIST.err_name(),
+    };
+    if found != wanted && found == without_punctuation(wanted) {
+        return Ok(CheckResult::depending_on_quotes(wanted));
+    }
+    Ok(CheckResult::new(found == wanted, format!("{server} has `{}`", quoted(&found))))
+}
+
+fn check_length(
+    experiment: &mut Experiment,
+    server: NodeName,
+    wanted: NumberCondition,
+) -> Result<CheckResult, RunError> {
+    Ok(match inspect(experiment, server, chain_length)?.shown() {
+        Ok(length) => CheckResult::new(wanted.fits(length), format!("{server} has {}", counted(length, "block"))),
+        Err(why) => CheckResult::unknown(experiment.render(format_args!("{server} {why}"))),
+    })
+}
+
+fn check_leader_count(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
+    let leads = |server: &&NodeName| experiment.cluster.reported_status(**server).role == Some(ServerRole::Leader);
+    let found = experiment.servers.iter().filter(leads).count() as u64;
+    CheckResult::new(wanted.fits(found), counted(found, "leader")).with_state(reported_roles(experiment), "server")
+}
+
+fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -> CheckResult {
+    let leader = experiment.cluster.leader();
+    let found = leader.map_or_else(
+        || "no leader".to_owned(),
+        |leader| experiment.render(format_args!("that the leader is {leader}")),
+    );
+    CheckResult::new(leader.is_some_and(is_wanted), found).with_state(reported_roles(experiment), "server")
+}
+
+fn check_term(experiment: &mut Experiment, server: NodeName, wanted: NumberCondition) -> Result<CheckResult, RunError> {
+    let term = inspect(experiment, server, |cluster, server| Ok(cluster.reported_status(server).term))?;
+    let server = experiment.render(server);
+    if matches!(term, Inspected::NotShown) {
+        return Ok(CheckResult::unknown(format!("{server} reports no term")));
+    }
+    Ok(match term.shown() {
+        Ok(term) => CheckResult::new(wanted.fits(term), format!("{server} has term {term}")),
+        Err(why) => CheckResult::unknown(format!("{server} {why}")),
+    })
+}
+
+fn check_leader_term(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
+    let result = match experiment.cluster.leader() {
+        None => CheckResult::unknown("no leader"),
+        Some(leader) => {
+            let found = experiment.render(format_args!("that the leader, {leader},"));
+            match experiment.cluster.reported_status(leader).term {
+                Some(term) => CheckResult::new(wanted.fits(term), format!("{found} has term {term}")),
+                None => CheckResult::unknown(format!("{found} reports no term")),
+            }
+        }
+    };
+    result.with_state(reported_roles(experiment), "server")
+}
+
+fn reported_roles(experiment: &Experiment) -> Vec<String> {
+    let role = |&server: &NodeName| match experiment.cluster.reported_status(server) {
+        _ if !experiment.cluster.is_alive(server) => format!("{server}: {}", describe_death(experiment, server)),
+        ReportedStatus { role: Some(role), term, .. } => format!("{server}: {role}, term {}", term.unwrap_or(0)),
+        ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
+    };
+    let servers = experiment.servers.iter().filter(|server| experiment.settings.has_role(**server));
+    servers.map(|server| experiment.settings.services.describe(|| role(server))).collect()
+}
+
+/// Returns how and when a dead server died, in words.
+pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
+    let Some((death, at)) = experiment.cluster.last_death(server) else { return "dead".to_owned() };
+    let how = match death {
+        Death::Killed => "was killed",
+        Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting => "crashed",
+        Death::Refused => "exited because of a disk fault",
+        Death::Ended => "exited",
+    };
+    format!("dead (it {how} at {at} s)")
+}
+
+/// Checks whether an operation that `async` started was answered. A timeout is not an answer, but an error from a
+/// server is.
+fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
+    let result = |holds: bool, state: &str| CheckResult::new(holds, format!("that the operation `{name}` {state}"));
+    let completion = match experiment.operations.named.get(name) {
+        // The `async` command stands in a `when` command whose condition has not been true yet.
+        None => return result(false, "has not started"),
+        Some(NamedOperation::Awaited(completion)) => completion,
+        Some(NamedOperation::AwaitedAtNodes) => return result(true, "has finished"),
+        Some(NamedOperation::AtNodes(commands)) => {
+            let mut tickets = commands.tickets.iter();
+            let have_ended = tickets.all(|(_, ticket)| experiment.node_commands.has_ended(*ticket));
+            return result(have_ended, if have_ended { "has finished" } else { "has not finished" });
+        }
+        Some(NamedOperation::Pending(ticket, _)) => match experiment.operations.answer(*ticket) {
+            None => return result(false, "has not finished"),
+            Some(completion) => completion,
+        },
+    };
+    match completion {
+        Completion::Ok(_) => result(true, "has succeeded"),
+        Completion::Error(error) => {
+            let has_answer = ![ErrorCode::TIMEOUT, ErrorCode::NO_SERVER].contains(&error.code);
+            let got = if has_answer { "an error response" } else { "no response" };
+            result(has_answer, &format!("got {got} ({})", error.code.err_name()))
+        }
+    }
+}
+
+/// Checks whether the blockchain of one server is the beginning of another's.
+fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> Result<CheckResult, RunError> {
+    let chains = inspect_all(experiment, &[of, whole], SimulatedCluster::inspect_chain)?;
+    let chains = match all_shown(chains.into_iter().map(|(server, chain)| (vec![server], chain))) {
+        Ok(chains) => chains,
+        Err(unknown) => return Ok(unknown),
+    };
+    let (one, other) = (&chains[0].1, &chains[1].1);
+    let lengths = format!("{} on {of} and {} on {whole}", blocks(one), blocks(other));
+    Ok(if other.starts_with(one) {
+        CheckResult::new(true, lengths)
+    } else {
+        let found = format!("{lengths}, and the first chain is not a prefix of the second");
+        CheckResult::new(false, found).with_state(differing_blocks(&chains), "line")
+    })
+}
+
+/// Checks whether a part of the state is equal at all servers. This cannot be determined if one of them does not show
+/// it. `what` names the part, and `describe` returns the differences, with the unit of a line.
+fn check_equal<T: PartialEq>(
+    parts: Vec<(NodeName, Inspected<T>)>,
+    what: &str,
+    describe: impl Fn(&[(Vec<NodeName>, T)]) -> (Vec<String>, &'static str),
+) -> CheckResult {
+    let shown = match all_shown(group_equal(parts)) {
+        Ok(shown) => shown,
+        Err(unknown) => return unknown,
+    };
+    match &*shown {
+        [] => CheckResult::unknown("no running server to compare"),
+        [(servers, _)] if servers.len() == 1 => {
+            CheckResult::new(true, format!("only one server to compare ({})", names(servers)))
+        }
+        [(servers, _)] => CheckResult::new(true, format!("the same {what} on {}", names(servers))),
+        shown => {
+            let (state, unit) = describe(shown);
+            CheckResult::new(false, format!("{} different {what}s", shown.len())).with_state(state, unit)
+        }
+    }
+}
+
+/// Returns the parts of all servers. If some servers do not show theirs, returns a result that names these servers
+/// instead.
+fn all_shown<T>(
+    parts: impl IntoIterator<Item = (Vec<NodeName>, Inspected<T>)>,
+) -> Result<Vec<(Vec<NodeName>, T)>, CheckResult> {
+    let (mut shown, mut absent) = (Vec::new(), Vec::new());
+    for (servers, part) in parts {
+        match part.shown() {
+            Ok(part) => shown.push((servers, part)),
+            Err(why) => absent.push(format!("{} {why}", names(&servers))),
+        }
+    }
+    if absent.is_empty() { Ok(shown) } else { Err(CheckResult::unknown(format!("that {}", absent.join(", ")))) }
+}
+
+/// Returns each key that differs, with its values and the servers that have them.
+fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
+    let by_key = |(servers, store): &'_ (Vec<NodeName>, StoreEntries)| {
+        (servers.clone(), store.iter().cloned().collect::<BTreeMap<_, _>>())
+    };
+    let stores: Vec<_> = stores.iter().map(by_key).collect();
+    let keys: BTreeSet<_> = stores.iter().flat_map(|(_, store)| store.keys()).collect();
+    let mut lines = Vec::new();
+    for key in keys {
+        let mut values: Vec<_> =
+            stores.iter().flat_map(|(servers, store)| servers.iter().map(|server| (*server, store.get(key)))).collect();
+        values.sort_unstable_by_key(|(server, _)| *server);
+        let values = group_equal(values);
+        if values.len() > 1 {
+            let in_words = |(servers, value): &(Vec<NodeName>, Option<&Value>)| {
+                let value = value.map(|value| quoted(&value.canonical().to_string()));
+                let value = value.map_or_else(|| "missing".to_owned(), |value| format!("`{value}`"));
+                format!("{value} on {}", names(servers))
+            };
+            let values: Vec<_> = values.iter().map(in_words).collect();
+            lines.push(format!("key `{}` is {}", quoted(key), values.join(" and ")));
+        }
+    }
+    lines
+}
+
+/// Returns the length of each chain, and the first block in which the chains differ.
+fn differing_blocks(chains: &[(Vec<NodeName>, Vec<BlockRecord>)]) -> Vec<String> {
+    let mut lines: Vec<_> =
+        chains.iter().map(|(servers, chain)| format!("{}: {}", names(servers), blocks(chain))).collect();
+    let longest = chains.iter().map(|(_, chain)| chain.len()).max().unwrap_or(0);
+    let differs = |height: &usize| chains.windows(2).any(|two| two[0].1.get(*height) != two[1].1.get(*height));
+    if let Some(height) = (0..longest).find(differs) {
+        let at_height = chains.iter().map(|(servers, chain)| (servers, chain.get(height)));
+        lines.extend(at_height.map(|(servers, block)| match block {
+            Some(BlockRecord { height, operation, client, request, .. }) => {
+                format!("block {height} on {}: `{}` ({client}, request {request})", names(servers), quoted(operation))
+            }
+            // Heights count from 1, and places in a chain from 0.
+            None => format!("no block {} on {}", height + 1, names(servers)),
+        }));
+    }
+    lines
+}
+
+fn blocks(chain: &[BlockRecord]) -> String {
+    counted(chain.len() as u64, "block")
+}

@@ -1,0 +1,136 @@
+//! Commands of clients: `joinClient` and `leave`.
+
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
+
+use crate::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, Statement};
+use crate::roles::resolve_roles;
+use crate::state::{Experiment, Settings};
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
+
+arguments! {
+    /// `joinClient CLIENT SERVER`
+    pub struct JoinClient { client: NewClient, server: Server }
+}
+
+impl Command for JoinClient {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "joinClient",
+            aliases: &["reconnect"],
+            consoles: &[ConsoleForm {
+                of: NodeKind::Client,
+                names: &["reconnect", "joinClient"],
+                shape: ConsoleShape::Own,
+                example: "c1: reconnect s2",
+                summary: "Send requests to SERVER first, and to the other servers if it does not respond.",
+            }],
+            summary: "Start a client and connect it to SERVER, or move an existing client to SERVER.",
+            details: "A client that moves keeps its session, which tracks its earlier reads and writes. Under the \
+                      gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command prints \
+                      a warning but still restores the network link to SERVER. A gossip client does not switch to the \
+                      dead server. Under a consensus protocol, the client tries SERVER first, but can use any server.",
+            example: "joinClient c2 s1",
+            scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let client = self.client;
+        if experiment.cluster.is_caller(client) {
+            return experiment.refuse(&RunWarning::ClientIdInUse(client));
+        }
+        if !experiment.cluster.runs_program(client) {
+            experiment.start(client)?;
+        }
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
+        // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
+        let was_cut = experiment.cluster.switch.mend_both_ways(client, server);
+        if !experiment.cluster.is_alive(server) {
+            return join_dead_server(experiment, client, server);
+        }
+        if !was_cut && experiment.client_links.servers_of(client) == [server] {
+            return experiment.refuse(&RunWarning::AlreadyJoined(client, server));
+        }
+        experiment.join(client, server)
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.clients.insert(self.client);
+    }
+
+    fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        self.server.fixed_node().map(ConsoleRequest::Attach)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds { server: self.server.fixed_node(), ..NodeNeeds::NONE },
+            joins: Some(self.client),
+            ..CommandFacts::default()
+        }
+    }
+}
+
+/// Handles `joinClient` with a dead server. Under gossip the client would have no other server, so it is not joined.
+/// Under consensus it can use the others.
+fn join_dead_server(experiment: &mut Experiment, client: NodeName, server: NodeName) -> Result<(), RunError> {
+    experiment.client_links.last_servers.insert(client, server);
+    match experiment.consistency() {
+        Consistency::Eventual => experiment.refuse(&RunWarning::JoinOfDead(client, server)),
+        Consistency::Consensus => {
+            experiment.warn(&RunWarning::FirstChoiceDead(client, server))?;
+            experiment.join(client, server)
+        }
+    }
+}
+
+arguments! {
+    /// `leave CLIENT`
+    pub struct Leave { client: Client }
+}
+
+impl Command for Leave {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "leave",
+            consoles: &[ConsoleForm {
+                of: NodeKind::Client,
+                names: &["exit", "quit", "e", "leave"],
+                shape: ConsoleShape::Own,
+                example: "c1: e",
+                summary: "Exit the client.",
+            }],
+            summary: "Disconnect a client from all servers.",
+            details: "The client keeps its session, which tracks its earlier reads and writes. The session continues \
+                      when the client joins a server again.",
+            example: "leave c1",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        if experiment.servers_of(self.client).is_empty() {
+            return experiment.refuse(&RunWarning::NothingToLeave(self.client));
+        }
+        if experiment.cluster.capabilities(self.client).network {
+            let client = self.client;
+            let message =
+                format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+        }
+        // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
+        // never answered.
+        experiment.client_links.joined.remove(&self.client);
+        experiment.send_servers(self.client)
+    }
+
+    fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        Some(ConsoleRequest::Leave)
+    }
+}

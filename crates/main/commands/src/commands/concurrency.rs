@@ -1,0 +1,275 @@
+//! Commands for concurrency: `async`, `await`, `par`, `end` and `when`.
+
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wire::Completion;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, WhenCondition, arguments};
+
+use crate::command::{Command, Statement};
+use crate::commands::operations::{await_answer, await_next, operation_command, report_answer, submit, warn_of_error};
+use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
+use crate::execution::{execute, run_triggered_commands, settle};
+use crate::roles::resolve_roles;
+use crate::state::{BufferedOutput, Experiment, NamedOperation, StartedCommands};
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
+
+arguments! {
+    /// `async NAME = COMMAND`
+    pub struct Async { name: NewOperation }
+}
+
+impl Command for Async {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "async",
+            summary: "Start a client operation or an `exec` in the background.",
+            details: "Use `await NAME` to wait for the result. Each client runs its background operations one at a \
+                      time, in order. Background `exec` commands, by contrast, run concurrently. At the end of the \
+                      script, the run waits for all pending operations. The result of a background `get` is printed \
+                      only by `await`. If the script never awaits the `get`, a warning is printed.",
+            example: "async a = put c1 x 1",
+            scripts: &["concurrency/operations-of-several-clients-overlap"],
+            nested: Some(Nested::Operation),
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        if experiment.settings.counts_since_operations
+            && let Some(sent) = &experiment.cluster.sent_messages
+        {
+            experiment.operations.earlier_messages.insert(self.name.clone(), sent.clone());
+        }
+        if let Some(exec) = statement.nested().action.downcast::<Exec>() {
+            let started = exec.start(experiment, statement.nested())?;
+            experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));
+            return Ok(());
+        }
+        let command = operation_command(statement.nested());
+        let ticket = submit(experiment, command.client, command.operation.clone())?;
+        experiment.operations.named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
+        Ok(())
+    }
+}
+
+arguments! {
+    /// `await NAME`
+    pub struct Await { name: BegunOperation }
+}
+
+impl Command for Await {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "await",
+            phase: Phase::TakesTime,
+            summary: "Wait for a command started by `async`, and print its result.",
+            details: "Returns immediately if the command has already finished.",
+            example: "await a",
+            scripts: &["concurrency/operations-of-several-clients-overlap"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let (ticket, command) = match experiment.operations.named.get(&self.name).cloned() {
+            Some(NamedOperation::Pending(ticket, command)) => (ticket, command),
+            Some(NamedOperation::AtNodes(started)) => {
+                experiment.operations.named.insert(self.name.clone(), NamedOperation::AwaitedAtNodes);
+                return report_commands(experiment, &started);
+            }
+            // The `async` command stands in a `when` command whose condition has not been true yet.
+            _ => return experiment.refuse(&RunWarning::NotStarted(self.name.clone())),
+        };
+        let completion = await_answer(experiment, ticket)?;
+        experiment.operations.named.insert(self.name.clone(), NamedOperation::Awaited(completion.clone()));
+        report_answer(experiment, &command, &completion, "")
+    }
+}
+
+arguments! {
+    /// `par`
+    pub struct Par {}
+}
+
+impl Command for Par {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "par",
+            phase: Phase::Block,
+            summary: "Start all commands between `par` and `end` at the same instant.",
+            details: "Within that instant, the commands are issued in script order. `end` waits for all of them to \
+                      finish, and their output is printed in script order. The lines between `par` and `end` may \
+                      contain client operations, `exec`, and commands that do not advance virtual time, such as \
+                      `cut`.",
+            example: "par",
+            scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        experiment.block = Some(Vec::new());
+        Ok(())
+    }
+}
+
+arguments! {
+    /// `end`
+    pub struct End {}
+}
+
+impl Command for End {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "end",
+            phase: Phase::BlockEnd,
+            summary: "Close a `repeat` block, or a `par` block and wait for its commands.",
+            example: "end",
+            scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        run_block(experiment)
+    }
+}
+
+/// Runs the lines of a `par` block. All start at the current instant, and their output is printed in the order of the
+/// lines.
+pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
+    let end = experiment.current().cloned();
+    let mut outputs = Vec::new();
+    for statement in experiment.block.take().unwrap_or_default() {
+        experiment.begin_command(&statement)?;
+        experiment.reports.buffer = Some(Vec::new());
+        let result = execute(experiment, &statement);
+        // The buffer is taken even after an error: later output must not be kept back.
+        outputs.extend(experiment.reports.buffer.take().unwrap_or_default());
+        result?;
+        run_triggered_commands(experiment)?;
+    }
+    // There is no `end` if the input at a prompt ends inside the block.
+    if let Some((line, text)) = &end {
+        experiment.cluster.record(ScriptEvent::Command { line: *line, text })?;
+    }
+    for output in outputs {
+        match output {
+            BufferedOutput::Output(output) => experiment.output(output)?,
+            BufferedOutput::Answer(ticket, command) => {
+                experiment.set_current(Some((command.line, command.text.clone())));
+                let completion = await_answer(experiment, ticket)?;
+                // Several answers follow one `end`, so the transcript names the command of each.
+                report_answer(experiment, &command, &completion, &format!("{}: ", command.text))?;
+            }
+            BufferedOutput::AtNodes(started) => {
+                experiment.set_current(Some(started.source.clone()));
+                report_commands(experiment, &started)?;
+            }
+        }
+    }
+    experiment.set_current(end);
+    Ok(())
+}
+
+arguments! {
+    /// `when A sends TYPE to B: COMMAND`, `when A dies: COMMAND`
+    pub struct When { condition: WhenCondition }
+}
+
+impl Command for When {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "when",
+            summary: "Run COMMAND once, the next time a given event occurs.",
+            details: "With `sends`, the event occurs when node A sends a message of type TYPE to node B. With `to *`, \
+                      or without `to B`, any recipient counts. A and B may be lists, roles or names from `let`; the \
+                      first event of any of their nodes counts. Roles in the condition are resolved now, and those in \
+                      COMMAND when it runs. COMMAND runs as soon as A finishes its current step (the handling of one \
+                      incoming message or timer). At that point, the message is still in flight, and no node has taken \
+                      another step. With `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must \
+                      not advance virtual time. Client operations do advance it, so to use one as COMMAND, start it \
+                      with `async`. To wait for one message and then for another, use a second `when` as COMMAND. To \
+                      crash a server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed \
+                      if the awaited message or death never occurs.",
+            example: "when s1 sends write to s2: cut s1 s2",
+            scripts: &[
+                "process/a-command-comes-at-a-message-that-is-under-way",
+                "process/a-command-comes-when-a-server-dies",
+            ],
+            nested: Some(Nested::Instant),
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::runs_program)?;
+        let (WhenCondition::Sends(targets, _) | WhenCondition::Dies(targets)) = &self.condition;
+        let nodes = roles.nodes_of_all(targets);
+        let watch = match &self.condition {
+            WhenCondition::Sends(_, message) => {
+                experiment.cluster.watches.await_message(&nodes, &roles.awaited_messages(message))
+            }
+            WhenCondition::Dies(_) => experiment.cluster.watches.await_death(&nodes),
+        };
+        experiment.conditions.insert(watch, (self.condition.clone(), statement.clone()));
+        Ok(())
+    }
+}
+
+/// Lets time pass until every operation has ended. Warns if the script never awaited the value of a `get`, or a write
+/// that failed.
+pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
+    settle(experiment)?;
+    while let Some(last) = experiment.operations.last_of_first_client() {
+        while experiment.operations.answer(last).is_none() {
+            await_next(experiment, last)?;
+        }
+        // The answer may trigger a `when` command that starts another operation.
+        settle(experiment)?;
+    }
+    let (mut unawaited, mut at_nodes) = (Vec::new(), Vec::new());
+    for (name, operation) in std::mem::take(&mut experiment.operations.named) {
+        match operation {
+            NamedOperation::Pending(ticket, command) => unawaited.push((ticket, name, command)),
+            NamedOperation::AtNodes(started) => at_nodes.push((name, started)),
+            NamedOperation::Awaited(_) | NamedOperation::AwaitedAtNodes => {}
+        }
+    }
+    // Warnings come in the order in which the operations were submitted, not in the order of their names.
+    unawaited.sort_by_key(|(ticket, ..)| *ticket);
+    for (ticket, name, command) in unawaited {
+        let completion = await_answer(experiment, ticket)?;
+        experiment.set_current(Some((command.line, command.text.clone())));
+        if !experiment.operations.expected_unanswered.contains(&name) {
+            experiment.note_completion(&command, &completion);
+        }
+        match (&command.operation, &completion) {
+            (Operation::Get { .. }, _) => {
+                experiment.warn(&RunWarning::ResultNotAwaited(name))?;
+            }
+            (_, Completion::Error(error)) => warn_of_error(experiment, &command, error)?,
+            (_, Completion::Ok(_)) => {}
+        }
+    }
+    at_nodes.sort_by_key(|(_, started)| started.tickets.first().map(|(_, ticket)| *ticket));
+    for (name, started) in at_nodes {
+        end_unawaited(experiment, &name, &started)?;
+    }
+    experiment.set_current(None);
+    Ok(())
+}
+
+/// Waits for commands at nodes that the script never awaited. Warns of what they have printed, and reports those that failed.
+fn end_unawaited(experiment: &mut Experiment, name: &str, started: &StartedCommands) -> Result<(), RunError> {
+    experiment.set_current(Some(started.source.clone()));
+    for &(node, ticket) in &started.tickets {
+        let ended = await_end(experiment, ticket)?;
+        if !ended.output.is_empty() {
+            experiment.warn(&RunWarning::OutputNotAwaited(name.to_owned(), node))?;
+        }
+        report_failure(experiment, node, started, &ended)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,220 @@
+//! `crash`: a power loss, now or at a later output or disk call.
+
+use std::cmp::Ordering;
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::CrashPoint;
+use splitbrain_core::trace::Death;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, SendingPoint, Servers, SourceSpan, Target,
+    WhenCondition, arguments,
+};
+
+use crate::command::{Command, CommandFacts, ScriptedFault, Statement};
+use crate::execution::handle_node_exits;
+use crate::roles::{resolve_roles, resolve_targets};
+use crate::state::{Experiment, Settings};
+use splitbrain_orchestrator::{CrashAtCall, RunError, SimulatedCluster};
+
+arguments! {
+    /// `crash SERVERS [after N outputs|after N calls|at call N [OUTCOME]|when sends TYPE to B [before|after]|off]`
+    pub struct Crash { servers: Servers, point: Option<CrashOrder> }
+}
+
+/// An order about a later crash.
+#[derive(Clone, Debug)]
+pub enum CrashOrder {
+    At(CrashPoint),
+    /// The recipient of the message may be known only when the command runs.
+    AtMessage(SendingPoint),
+    /// The crash happens at this call, which may come before the command.
+    AtCall(CallNumber),
+    /// The crash that was ordered does not happen.
+    Off,
+}
+
+impl Choices for CrashOrder {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![
+            Choice::with::<Actions>("after", "N", |actions| match actions {
+                Actions::Outputs(count) => Self::At(CrashPoint::AfterOutputs(count)),
+                Actions::Calls(count) => Self::At(CrashPoint::AfterCalls(count)),
+            }),
+            Choice::with::<CallNumber>("at", "N", Self::AtCall),
+            Choice::with::<SendingPoint>("when", "MESSAGE", Self::AtMessage),
+            Choice::word("off", Self::Off),
+        ]
+    }
+}
+
+impl Command for Crash {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "crash",
+            summary: "Crash a server as in a power failure: unsynced writes are lost.",
+            details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
+                      outputs. An output is one action of the server, such as sending a message, setting a timer, \
+                      appending to a file or syncing the disk. A step is the handling of one event, such as a message \
+                      or an expired timer. If the Nth output occurs partway through a step, the remaining outputs of \
+                      that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
+                      output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
+                      message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
+                      before it sends that message. B is one node; with `to *`, or without `to B`, any \
+                      recipient counts. The server may be repeated: `crash leader when leader sends append`. A crash with `after` or `when` is \
+                      called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
+                      after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
+                      scheduled crash never happens. See `master help manual faults` for how outputs are counted. A program \
+                      under the supervisor has no outputs, but makes disk calls, such as writes, syncs and renames in its \
+                      data directory. With `after N calls`, it makes N more calls, and crashes before the next one. With \
+                      `at call N`, it crashes before the Nth call since its first start, even if that call comes while \
+                      an earlier command is running. Commands may then fail until the script reaches this one. With \
+                      `at call N torn`, the seed chooses which unsynced changes survive. In place of `torn`, `keep-none` \
+                      loses all of them, `keep-all` keeps all of them, and `keep-names` keeps new names, renames, \
+                      removals and truncations without the written data. See `master help manual disks`.",
+            example: "crash s1 after 3 outputs",
+            scripts: &[
+                "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
+                "process/a-crash-between-append-and-sync",
+                "process/a-crash-at-a-message-before-and-after-it",
+                "process/a-crash-that-is-called-off-does-not-happen",
+                "consensus/the-leader-crashes-during-replication",
+            ],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let line = statement.place.line;
+        if let Some(CrashOrder::Off) = self.point {
+            return call_off_crashes(experiment, statement, &self.servers);
+        }
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let scheduled = match &self.point {
+            Some(CrashOrder::At(point)) => Some(point.clone()),
+            Some(CrashOrder::AtMessage(SendingPoint { message, is_sent, .. })) => {
+                // A recipient that matches no server was reported.
+                let Some(message) = roles.awaited_messages(message).pop() else { return Ok(()) };
+                Some(CrashPoint::AtMessage { message, is_sent: *is_sent })
+            }
+            Some(CrashOrder::AtCall(_) | CrashOrder::Off) | None => None,
+        };
+        for server in roles.nodes_of_all(&self.servers) {
+            let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+            let at_call = if is_at_call { experiment.cluster.take_crash_at_call(server) } else { None };
+            if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
+                if actual != call {
+                    experiment.warn(&RunWarning::CallPassed(server, call))?;
+                }
+                continue;
+            }
+            if scheduled.is_none() && !experiment.cluster.is_alive(server) {
+                experiment.refuse(&RunWarning::AlreadyDead(server))?;
+            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+                experiment.report_finding(&failure)?;
+            } else if let Some(point) = &scheduled {
+                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
+                experiment.warn_of_unused(replaced)?;
+            } else {
+                if let Some(crash) = at_call {
+                    note_missed_call(experiment, crash)?;
+                }
+                if experiment.cluster.has_program_disk(server)
+                    && experiment.cluster.disk_calls(server) == 0
+                    && !is_stateless(experiment, server)
+                {
+                    experiment.warn(&RunWarning::NoDiskCalls(server))?;
+                }
+                experiment.cluster.die(server, Death::Crashed)?;
+                handle_node_exits(experiment)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks = true;
+        if let (Some(CrashOrder::AtCall(CallNumber { number, outcome })), [Target::Node(node)]) =
+            (&self.point, &self.servers[..])
+        {
+            let crash = CrashAtCall {
+                server: node.name,
+                call: *number,
+                outcome: *outcome,
+                happened_at: None,
+                keeps_server_down: false,
+            };
+            settings.crashes_at_calls.push(crash);
+        }
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if let Some(CrashOrder::AtMessage(SendingPoint { from: Some(from), message, .. })) = &self.point
+            && *from != self.servers
+        {
+            let condition = WhenCondition::Sends(from.clone(), message.clone());
+            let servers: Vec<_> = self.servers.iter().map(Target::to_string).collect();
+            let error = Diagnostic::new("`crash … when` waits only for a message of the server that crashes", place);
+            return Some(error.help(format!("write `when {condition}: crash {}`", servers.join(","))));
+        }
+        let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+        if !is_at_call || matches!(self.servers[..], [Target::Node(_)]) {
+            return None;
+        }
+        Some(
+            Diagnostic::new("`at call` needs exactly one server, by its name", place)
+                .label("the server must be known before the run begins")
+                .help("for a role or several servers, use `after N calls`"),
+        )
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs_own_line: matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call"),
+            fault: self.point.is_none().then_some(ScriptedFault::CrashNow),
+            ..CommandFacts::default()
+        }
+    }
+}
+
+impl Crash {
+    /// Returns why a server cannot crash in this way.
+    fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
+        let counts_calls =
+            matches!(self.point, Some(CrashOrder::AtCall(_) | CrashOrder::At(CrashPoint::AfterCalls(_))));
+        match (cluster.has_program_disk(server), counts_calls) {
+            _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
+            (false, true) => Some(CommandFailure::OnlyForSupervised(server, "a crash at a disk call".to_owned())),
+            (true, false) if self.point.is_some() => Some(CommandFailure::OutputsNotKnown(server)),
+            _ => None,
+        }
+    }
+}
+
+/// Prepares the crash of a server that has not reached its call. The crash just after the last call needs no warning.
+fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(), RunError> {
+    experiment.cluster.choose_crash_outcome(crash.server, crash.outcome);
+    let calls = experiment.cluster.disk_calls(crash.server);
+    match crash.call.cmp(&(calls + 1)) {
+        Ordering::Less => experiment.warn(&RunWarning::CallPassed(crash.server, crash.call)),
+        Ordering::Equal => Ok(()),
+        Ordering::Greater => experiment.warn(&RunWarning::CallNotReached(crash.server, calls)),
+    }
+}
+
+fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
+    for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
+        if !experiment.cluster.cancel_crash(server) {
+            experiment.refuse(&RunWarning::NoPendingCrash(server))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a server belongs to a named service whose `run` line gives it no data directory.
+fn is_stateless(experiment: &Experiment, server: NodeName) -> bool {
+    let Some(spec) = experiment.cluster.spec_of(server) else { return false };
+    experiment.settings.services.of(server).is_some() && !spec.templates().any(|text| text.contains("{data}"))
+}

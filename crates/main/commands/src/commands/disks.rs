@@ -1,0 +1,175 @@
+//! `disk`: gives a server's disk a fault, or clears its faults.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{DiskAccess, DiskFault};
+use splitbrain_core::wire::program_disk::FilePattern;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Diagnostic, Duration, Number, Servers, SourceSpan, Target, Text, arguments,
+};
+
+use crate::command::{Command, CommandFacts, ScriptedFault, Statement};
+use crate::commands::delays::NoLookahead;
+use crate::roles::{Eligible, resolve_targets};
+use crate::state::{Experiment, Settings};
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
+
+arguments! {
+    /// `disk SERVERS FAULT [in "FILE"] [lookahead=off]`
+    pub struct Disk {
+        servers: Servers,
+        fault: DiskFaultChoice,
+        file: Option<Text> => behind("in"),
+        lookahead: Option<NoLookahead> => key_and_name("lookahead", "LOOKAHEAD"),
+    }
+}
+
+/// The words for a [`DiskAccess`].
+pub struct DiskAccessChoice;
+
+impl Choices for DiskAccessChoice {
+    type Chosen = DiskAccess;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![
+            Choice::word("writes", DiskAccess::Writes),
+            Choice::word("syncs", DiskAccess::Syncs),
+            Choice::word("reads", DiskAccess::Reads),
+        ]
+    }
+}
+
+/// The words for a [`DiskFault`].
+pub struct DiskFaultChoice;
+
+impl Choices for DiskFaultChoice {
+    type Chosen = DiskFault;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![
+            Choice::word("lie", DiskFault::Lie),
+            Choice::word("torn", DiskFault::Torn),
+            Choice::with::<Number>("flip", "OFFSET", |offset| DiskFault::Flip { offset }),
+            Choice::word("full", DiskFault::Full),
+            Choice::with::<Duration>("slow", "TIME", |by| DiskFault::Slow { by }),
+            Choice::with::<DiskAccessChoice>("fail", "CALLS", DiskFault::Fail),
+            Choice::word("wipe", DiskFault::Wipe),
+            Choice::word("heal", DiskFault::Heal),
+        ]
+    }
+}
+
+impl Command for Disk {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "disk",
+            summary: "Inject a fault into a server's disk, or clear its disk faults.",
+            details: "`lie`: syncs report success but save nothing, so the data is lost at the next crash. `torn`: at \
+                      the next crash, only half of the last unsynced append stays on the disk. `flip`: flip one bit of \
+                      the byte at OFFSET in the file named `log` on the server's disk. `full`: appends fail, and the \
+                      server exits. `slow`: each sync takes TIME, and anything that the server sends after a sync \
+                      waits until that sync completes. `wipe`: erase the disk of a dead server. Under a consensus \
+                      protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
+                      again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full`, \
+                      `slow` and `fail` faults. A `torn` fault applies only to the next crash. The others persist across \
+                      restarts until they are cleared. See `master help manual faults`. For a program under the \
+                      supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
+                      what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
+                      for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
+                      files for `fail`, by a path in the data directory that may contain `*`. See \
+                      `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
+            example: "disk s1 slow 50ms",
+            scripts: &[
+                "disk/a-lie-loses-what-was-acknowledged",
+                "disk/a-torn-append-is-cut-off",
+                "disk/a-flip-before-the-last-frame-is-refused",
+                "disk/a-full-disk-ends-a-server",
+                "disk/a-slow-disk-delays-answers-and-not-what-is-sent-early",
+                "disk/a-wiped-server-begins-with-nothing",
+                "consensus/a-server-that-lost-its-disk-only-learns",
+                "disk/heal-lifts-every-fault-that-lasts",
+            ],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        self.note_delay(&mut experiment.settings);
+        let fault = self.fault;
+        let eligible: Eligible =
+            if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
+        for server in resolve_targets(experiment, statement, &self.servers, eligible)? {
+            if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
+                experiment.refuse(&RunWarning::StillAlive(server))?;
+            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+                experiment.report_finding(&failure)?;
+            } else {
+                let (cluster, line) = (&mut experiment.cluster, statement.place.line);
+                let unused = match &self.file {
+                    Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
+                    None => cluster.set_disk_fault(server, fault, line)?,
+                };
+                experiment.warn_of_unused(unused)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks |= self.fault != DiskFault::Wipe;
+        settings.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
+        if self.lookahead.is_none() && settings.timeout.is_none() {
+            self.note_delay(settings);
+        }
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.lookahead.is_some() && !matches!(self.fault, DiskFault::Slow { .. }) {
+            return Some(Diagnostic::new("`lookahead` applies only to the fault `slow`", place).help("remove it"));
+        }
+        let file = self.file.as_ref()?;
+        if !matches!(self.fault, DiskFault::Flip { .. } | DiskFault::Fail(_)) {
+            let text = "`in` applies only to the faults `flip` and `fail`";
+            return Some(Diagnostic::new(text, place).label("this fault affects the whole disk"));
+        }
+        let is_outside = file.is_empty()
+            || file.starts_with('/')
+            || file.contains("{data}")
+            || file.split('/').any(|name| name == "..");
+        if !is_outside {
+            return None;
+        }
+        Some(
+            Diagnostic::new("`in` needs a path relative to the data directory", place)
+                .label("in this command")
+                .help("write a path such as \"wal/*.log\", without `{data}`, `..` or a leading `/`"),
+        )
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        let fault = match (&self.servers[..], self.fault) {
+            ([Target::Node(server)], DiskFault::Torn) => Some(ScriptedFault::TornDisk(server.name)),
+            _ => None,
+        };
+        CommandFacts { fault, ..CommandFacts::default() }
+    }
+}
+
+impl Disk {
+    fn note_delay(&self, settings: &mut Settings) {
+        if let DiskFault::Slow { by } = self.fault {
+            settings.largest_disk_delay = settings.largest_disk_delay.max(by);
+        }
+    }
+
+    /// Returns why a server's disk cannot have this fault.
+    fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
+        match (self.fault, cluster.has_program_disk(server)) {
+            (DiskFault::Wipe, _) => None,
+            _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
+            (DiskFault::Fail(_), false) => Some(CommandFailure::OnlyForSupervised(server, "`fail`".to_owned())),
+            (DiskFault::Flip { .. }, true) if self.file.is_none() => Some(CommandFailure::FlipWithoutFile(server)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! `nemesis`, which marks the periods of a script in which a search injects faults.
+//!
+//! The command injects nothing itself. The scripts that a search saves keep the marks, so that their lines have the
+//! same meaning in every run.
+
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, Phase, arguments};
+
+use crate::command::{Command, CommandFacts, FaultMark, Statement};
+use crate::execution::wait;
+use crate::state::Experiment;
+use splitbrain_orchestrator::RunError;
+
+arguments! {
+    /// `nemesis for TIME`, `nemesis begin`, `nemesis end`
+    pub struct MarkFaults { period: FaultMark }
+}
+
+impl Choices for FaultMark {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![
+            Choice::with::<Duration>("for", "TIME", Self::For),
+            Choice::word("begin", Self::Begin),
+            Choice::word("end", Self::End),
+        ]
+    }
+}
+
+impl Command for MarkFaults {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "nemesis",
+            phase: Phase::TakesTime,
+            summary: "Mark a period in which `master explore --script` injects faults.",
+            details: "The search injects faults for TIME, or while the lines between `nemesis begin` and `nemesis end` \
+                      run. It then heals the network and restarts the servers that it killed, so the following lines \
+                      are the checks. Outside a search, no faults are injected or healed, and `nemesis for TIME` is the \
+                      same as `wait TIME`. In any run, the lines between `nemesis begin` and `nemesis end` are load: a \
+                      line that is typed at a console does not wait for the program, and an `exec` that was started \
+                      in a period may fail, with a warning, if a period has had a fault before the command ended. \
+                      `expect` and `must` remain checks.",
+            example: "nemesis for 10s",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        // The last two cases occur only at the prompt, where no whole script is checked.
+        match (self.period, experiment.fault_periods.is_open) {
+            (FaultMark::For(time), false) => return wait(experiment, time),
+            (FaultMark::Begin, false) => experiment.fault_periods.is_open = true,
+            (FaultMark::End, true) => experiment.fault_periods.is_open = false,
+            (FaultMark::For(_) | FaultMark::Begin, true) => experiment.refuse(&RunWarning::FaultPeriodOpen)?,
+            (FaultMark::End, false) => experiment.refuse(&RunWarning::NoFaultPeriod)?,
+        }
+        Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { fault_mark: Some(self.period), needs_own_line: Some("nemesis"), ..CommandFacts::default() }
+    }
+}
+
+/// Returns the errors in the order of a script's marks: periods that overlap, do not end, or take no time.
+pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
+    let (mut errors, mut open, mut takes_time) = (Vec::new(), None, false);
+    for statement in statements {
+        let error = |text: &str| Diagnostic::new(text, statement.place);
+        match (statement.action.facts().fault_mark, open) {
+            (None, _) => takes_time |= matches!(statement.command.phase, Phase::Operation | Phase::TakesTime),
+            (Some(FaultMark::For(_)), None) => {}
+            (Some(FaultMark::Begin), None) => (open, takes_time) = (Some(statement.place), false),
+            (Some(FaultMark::For(_) | FaultMark::Begin), Some(_)) => errors.push(
+                error("fault periods cannot be nested")
+                    .label("an earlier `nemesis begin` is still open")
+                    .help("close that period with `nemesis end`, or use `wait` to let time pass in it"),
+            ),
+            (Some(FaultMark::End), None) => errors.push(
+                error("`nemesis end` has no matching `nemesis begin`")
+                    .label("no fault period is open here")
+                    .help("remove this line, or put `nemesis begin` before the lines that run during the faults"),
+            ),
+            (Some(FaultMark::End), Some(_)) => {
+                open = None;
+                if !takes_time {
+                    errors.push(
+                        error("no time passes in this fault period")
+                            .label("faults would be healed at the instant at which they begin")
+                            .help("add `wait` lines; typed lines and `async` take no time between the two marks"),
+                    );
+                }
+            }
+        }
+    }
+    errors.extend(open.map(|place| {
+        Diagnostic::new("`nemesis begin` has no matching `nemesis end`", place)
+            .label("the period starts here")
+            .help("put `nemesis end` before the checks")
+    }));
+    errors
+}

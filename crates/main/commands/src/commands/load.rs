@@ -1,0 +1,233 @@
+//! `load` and `probe`: commands that steer the running workload, and check that servers serve it.
+
+use std::collections::BTreeMap;
+
+use splitbrain_core::base::{NodeName, Span, beginning, limits};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Decimal, Diagnostic, Duration, Phase, Programs, SourceSpan, arguments,
+};
+
+use crate::command::{Command, Statement};
+use crate::execution::advance_or_idle;
+use crate::roles::resolve_targets;
+use crate::state::{CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, ServiceGoal};
+use splitbrain_orchestrator::RunError;
+
+/// The limit of `probe`, unless the script sets another.
+const PROBE_LIMIT: Span = Span::seconds(60);
+/// The shortest pause between two rounds of probes, and the shortest timeout of one.
+const MIN_PAUSE: Span = Span::milliseconds(20);
+const MIN_TIMEOUT: Span = Span::milliseconds(200);
+/// How many requests a server gets in one round while they succeed. The workload chooses them, so it takes several to
+/// get both a read and a write.
+const ROUND_REQUESTS: u32 = 16;
+
+arguments! {
+    /// `load [RATE] [of=SERVERS]`
+    pub struct SetLoad {
+        rate: Option<Decimal>,
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
+    }
+}
+
+impl Command for SetLoad {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "load",
+            summary: "Set the rate of the running workload, in requests per second.",
+            details: "The workload keeps this rate even after its `time` is over, until the next `load` or until the \
+                      script waits for the workload's end. Without RATE, the workload returns to its own rate and \
+                      time. While a RATE is set, the servers get requests in turn, or only those that `of` names. \
+                      Clients then do not wait for a server that is down, and a request is skipped if no client is \
+                      free.",
+            example: "load 100",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
+        let servers = servers.transpose()?;
+        if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
+            return experiment.report_outcome("load", outcome);
+        }
+        let now = experiment.cluster.now();
+        let timeout = request_timeout(experiment);
+        experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
+        Ok(())
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let lacks_rate = self.servers.is_some() && self.rate.is_none();
+        lacks_rate.then(|| Diagnostic::new("`of` needs a rate", place).label("write `load 100 of=s1`"))
+    }
+}
+
+/// Returns why no requests can be sent, unless a workload runs and has clients of the servers that `of` selects.
+fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<CheckOutcome> {
+    let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
+        return Some(CommandFailure::NoRunningWorkload.into());
+    };
+    let servers = servers?;
+    if servers.is_empty() {
+        return Some(CheckOutcome::no_evidence("`of` selects no server; name other servers"));
+    }
+    let other = servers.iter().find(|server| !addressed.contains(server))?;
+    Some(CommandFailure::NotInWorkload(*other).into())
+}
+
+/// Slow disks do not count, because a search does not know its later lines.
+fn request_timeout(experiment: &Experiment) -> Span {
+    Pace::timeout_for(experiment.settings.largest_link_delay)
+}
+
+arguments! {
+    /// `probe [within TIME] [of=SERVERS] [each=responds|reads|all]`
+    pub struct ProbeService {
+        time: Option<Duration> => behind("within"),
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
+        each: Option<EachServes> => key_and_name("each", "REQUESTS"),
+    }
+}
+
+impl Choices for EachServes {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        Self::VALUES.map(|each| Choice::word(each.word(), each)).into()
+    }
+}
+
+impl Command for ProbeService {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "probe",
+            phase: Phase::TakesTime,
+            summary: "Send requests of the running workload until a write and a read succeed, or fail the run.",
+            details: "This checks liveness. The requests go to SERVERS (all servers of the workload by default), and \
+                      must succeed within TIME (60s by default). One server is enough, unless `each` says that \
+                      every one must serve all requests, serve reads, or at least respond with a rejection. \
+                      A workload without reads needs only a write. The \
+                      requests are part of the workload's history, and are sent even after its `time` is over.",
+            example: "probe within 30s each=all",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
+        let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
+        if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {
+            return experiment.conclude("probe", outcome);
+        }
+        let limit = self.time.unwrap_or(PROBE_LIMIT);
+        let earlier_requests = count_ended(experiment);
+        let outcome = match await_service(experiment, &goal, limit)? {
+            Some(missing) => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
+            None => {
+                experiment.reports.passed_checks.insert("liveness");
+                // The end of the workload decides whether the responses were right.
+                CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
+            }
+        };
+        experiment.conclude("probe", outcome)
+    }
+}
+
+/// Returns how many requests of the running workload have ended.
+fn count_ended(experiment: &Experiment) -> usize {
+    let calls = experiment.workloads.running.iter().flat_map(|run| &run.operations);
+    calls.filter(|call| call.ended.is_some()).count()
+}
+
+/// Sends requests of the running workload until a goal is met. Returns what is missing when `limit` has passed.
+pub fn await_service(
+    experiment: &mut Experiment,
+    goal: &ServiceGoal,
+    limit: Span,
+) -> Result<Option<MissingService>, RunError> {
+    let (begin, longest_timeout) = (experiment.cluster.now(), request_timeout(experiment));
+    let run = experiment.workloads.running.as_ref().expect("the caller has checked it");
+    let (first, servers) =
+        (run.operations.len(), goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers())));
+    // For each server, the index of its last request, and the number of its requests in this round.
+    let mut probes = BTreeMap::<_, (usize, u32)>::new();
+    let (mut next_round, mut seen_moments) = (begin, None);
+    loop {
+        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
+        let (is_new_round, elapsed) = (now >= next_round, now - begin);
+        // Most events end no request.
+        if seen_moments.replace(run.moments) != Some(run.moments) || is_new_round {
+            let missing = run.missing_service(first, goal);
+            if missing.is_empty() || elapsed >= limit {
+                run.served_at = missing.is_empty().then_some(now);
+                return Ok(missing.first().copied());
+            }
+            // A request that an outage has swallowed must not hide the end of that outage for long.
+            let timeout = elapsed.clamp(MIN_TIMEOUT, longest_timeout);
+            for &server in &servers {
+                let sent = match probes.get(&server) {
+                    _ if is_new_round => 0,
+                    Some(&(last, sent)) if sent < ROUND_REQUESTS && run.operations[last].shows_state() => sent,
+                    _ => continue,
+                };
+                if missing.iter().any(|it| it.server.is_none_or(|it| it == server))
+                    && let Some(index) = run.probe(&mut experiment.cluster, server, timeout)?
+                {
+                    probes.insert(server, (index, sent + 1));
+                }
+            }
+        }
+        if is_new_round {
+            let pause = Span((elapsed.0 / 5).min(limit.0 / 20)).max(MIN_PAUSE);
+            next_round = (now + pause).min(begin + limit);
+        }
+        advance_or_idle(experiment, next_round)?;
+    }
+}
+
+/// Describes an outage, with the last error and the last log lines of each server that is to blame.
+fn describe_outage(
+    experiment: &mut Experiment,
+    goal: &ServiceGoal,
+    missing: MissingService,
+    limit: Span,
+) -> CheckViolation {
+    const LOG_LINES: usize = 3;
+    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
+    let among = match &goal.servers {
+        Some(servers) if missing.server.is_none() => {
+            format!(" of {}", Vec::from_iter(servers.iter().map(|server| experiment.render(server))).join(","))
+        }
+        _ => String::new(),
+    };
+    let mut text = experiment.render(format_args!("{missing}{among} within {limit}"));
+    let mut evidence = String::new();
+    let mut events = Vec::new();
+    let mut has_cause = false;
+    for server in servers.unwrap_or_else(|| Vec::from_iter(run.servers())) {
+        let state = match run.last_errors.get(&server) {
+            _ if !experiment.cluster.runs_program(server) => "is down".to_owned(),
+            Some(error) => format!("responds `{}`", on_one_line(&beginning(error, limits::QUOTED_BYTES))),
+            None => "does not respond".to_owned(),
+        };
+        if !has_cause && run.last_errors.contains_key(&server) {
+            text += &experiment.render(format_args!(": {server} {state}"));
+            has_cause = true;
+        }
+        evidence += &experiment.render(format_args!("\n  {server} {state}"));
+        let log = experiment.cluster.log_since_start(server);
+        for line in &log[log.len().saturating_sub(LOG_LINES)..] {
+            evidence += &format!("\n    | {line}");
+        }
+        events.extend(run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event));
+    }
+    let problems = vec![Problem::of(events, text.clone())];
+    let frozen = format!("no service: {missing} within {limit}");
+    CheckViolation::Property { kind: FailureKind::Command, text: text + &evidence, frozen, problems }
+}

@@ -1,0 +1,361 @@
+//! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
+
+use splitbrain_core::base::{NodeKind, NodeName, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::execution::{advance, advance_or_idle, collect_answers, with_nodes_ahead};
+use crate::inspection::quoted;
+use crate::state::{BufferedOutput, Experiment, OperationCommand, OperationTicket};
+use splitbrain_orchestrator::RunError;
+
+arguments! {
+    /// `put CLIENT KEY VALUE`
+    pub struct Put { client: Client, key: Datum, value: Datum }
+}
+
+impl Command for Put {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "put",
+            phase: Phase::Operation,
+            consoles: &[ConsoleForm {
+                of: NodeKind::Client,
+                names: &["put", "Operation put"],
+                shape: ConsoleShape::Own,
+                example: "c1: put 'color' {'name': 'blue'}",
+                summary: "Set KEY to VALUE, and print `success` once the write is committed.",
+            }],
+            summary: "Set KEY to VALUE through a client, and wait for the response.",
+            details: "Under the gossip protocol, a put completes when one server has accepted it. Under a consensus \
+                      protocol, a put completes when a majority has committed it. A successful put prints nothing in a \
+                      script, and prints `success` at the interactive prompt of a standalone `client`. If the client \
+                      is not connected to any server, or if the put times out, a warning is printed.",
+            example: "put c1 color blue",
+            scripts: &[
+                "gossip/put-goes-to-the-neighbours-at-once",
+                "consensus/every-operation-is-a-block-of-one-chain",
+            ],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        run_operation(experiment, statement)
+    }
+
+    fn operation(&self) -> Option<(NodeName, Operation)> {
+        Some((self.client, Operation::Put { key: self.key.clone(), value: self.value.clone() }))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
+}
+
+arguments! {
+    /// `get CLIENT KEY`
+    pub struct Get { client: Client, key: Datum }
+}
+
+impl Command for Get {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "get",
+            phase: Phase::Operation,
+            consoles: &[ConsoleForm {
+                of: NodeKind::Client,
+                names: &["get", "Operation get"],
+                shape: ConsoleShape::Own,
+                example: "c1: get 'color'",
+                summary: "Print the value of KEY, or KEY_DOES_NOT_EXIST.",
+            }],
+            summary: "Read KEY through a client, and print `key:value`.",
+            details: "Under a consensus protocol, a get is committed to the replicated log like a put, and returns the \
+                      value that the key has at that point in the log. With `cluster reads=index`, gets bypass the \
+                      log. If the get fails, one of the following errors is printed in place of the value. \
+                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server is missing a write that this \
+                      client has already made or observed. `key:ERR_NO_SERVER`: the client is not connected to any \
+                      server. `key:ERR_TIMEOUT`: the request timed out.",
+            example: "get c1 color",
+            scripts: &["gossip/read-your-writes", "consensus/every-operation-is-a-block-of-one-chain"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        run_operation(experiment, statement)
+    }
+
+    fn operation(&self) -> Option<(NodeName, Operation)> {
+        Some((self.client, Operation::Get { key: self.key.clone() }))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
+}
+
+arguments! {
+    /// `cas CLIENT KEY FROM TO`
+    pub struct CompareAndSwap { client: Client, key: Datum, from: Datum, to: Datum }
+}
+
+impl Command for CompareAndSwap {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "cas",
+            phase: Phase::Operation,
+            consoles: &[ConsoleForm {
+                of: NodeKind::Client,
+                names: &["cas", "Operation cas"],
+                shape: ConsoleShape::Own,
+                example: "c1: cas 'color' 'blue' 'green'",
+                summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
+            }],
+            summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
+            details: "This command requires a consensus protocol. The operation is committed to the replicated log \
+                      like a put. The command prints nothing on success. It prints a warning if the key's value is not \
+                      FROM, or if the key does not exist. The transcript (the run's event log) shows a value mismatch \
+                      as `ERR_PRECONDITION`, and a missing key as `ERR_KEY`. The interactive prompt of a standalone \
+                      `client` shows `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST` instead.",
+            example: "cas c1 color blue green",
+            scripts: &["consensus/cas-is-decided-at-its-place"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        run_operation(experiment, statement)
+    }
+
+    fn operation(&self) -> Option<(NodeName, Operation)> {
+        let Self { client, key, from, to } = self;
+        Some((*client, Operation::Cas { key: key.clone(), from: from.clone(), to: to.clone() }))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
+}
+
+/// Executes an operation and prints its answer. In a `par` block the answer is awaited only after all lines have
+/// started.
+fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    let command = operation_command(statement);
+    let ticket = submit(experiment, command.client, command.operation.clone())?;
+    if let Some(buffer) = &mut experiment.reports.buffer {
+        buffer.push(BufferedOutput::Answer(ticket, command));
+        return Ok(());
+    }
+    let completion = await_answer(experiment, ticket)?;
+    report_answer(experiment, &command, &completion, "")
+}
+
+/// Returns the operation of a statement. Its command must have the phase [`Phase::Operation`].
+pub fn operation_command(statement: &Statement) -> OperationCommand {
+    let (client, operation) = statement.action.operation().expect("such a command has one");
+    OperationCommand {
+        client,
+        operation,
+        line: statement.place.line,
+        text: statement.canonical(),
+        is_at_console: statement.console.is_some(),
+    }
+}
+
+/// Starts an operation, or queues it behind earlier operations of its client.
+pub fn submit(
+    experiment: &mut Experiment,
+    client: NodeName,
+    operation: Operation,
+) -> Result<OperationTicket, RunError> {
+    let limit = limits::operation_limit(experiment.settings.largest_delay());
+    experiment.reports.tested_workloads.insert("lin-kv");
+    if experiment.expects_failure()
+        && let Some(word) = misquoted_word(experiment, &operation)
+    {
+        let message = format!(
+            "`{}` was written only without its punctuation, so the command fails in any case; remove that",
+            quoted(&word)
+        );
+        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+    }
+    experiment.operations.submit(&mut experiment.cluster, client, operation, limit)
+}
+
+/// Returns the key or value that an operation looks for, if the script has written that only without its punctuation.
+pub fn misquoted_word(experiment: &Experiment, operation: &Operation) -> Option<String> {
+    let written = &experiment.operations.written;
+    let bare =
+        |word: &Value| if let Value::Text(text) = word { Value::text(without_punctuation(text)) } else { word.clone() };
+    match operation {
+        Operation::Get { key } | Operation::Cas { key, .. } if !written.has_key(key) && written.has_key(&bare(key)) => {
+            Some(key.to_string())
+        }
+        Operation::Cas { key, from, .. } if !written.has(key, from) && written.has(key, &bare(from)) => {
+            Some(from.to_string())
+        }
+        Operation::Get { .. } | Operation::Put { .. } | Operation::Cas { .. } => None,
+    }
+}
+
+/// Lets time pass until an operation has ended, and returns its answer.
+pub fn await_answer(experiment: &mut Experiment, ticket: OperationTicket) -> Result<Completion, RunError> {
+    let completion = with_nodes_ahead(experiment, |experiment| await_answer_until(experiment, ticket, Time(u64::MAX)))?;
+    Ok(completion.expect("an operation has a deadline, which is before the end of time"))
+}
+
+/// Lets time pass until an operation has ended, and returns its answer, but waits no longer than `until`. If the
+/// operation has not ended by then, it continues, and its answer is ignored.
+pub fn await_answer_until(
+    experiment: &mut Experiment,
+    ticket: OperationTicket,
+    until: Time,
+) -> Result<Option<Completion>, RunError> {
+    collect_answers(experiment)?;
+    loop {
+        if let Some(completion) = experiment.operations.take_answer(ticket) {
+            return Ok(Some(completion));
+        }
+        // The deadline of the client comes first here. `await_next` fails if the client does not answer by then.
+        if experiment.cluster.operation_deadline(experiment.operations.current_of(ticket)) <= until {
+            await_next(experiment, ticket)?;
+        } else if !advance_or_idle(experiment, until)? {
+            return Ok(None);
+        }
+    }
+}
+
+/// Runs the next event. There must be one before the deadline of the client's current operation, because the client has
+/// to answer by then.
+pub fn await_next(experiment: &mut Experiment, ticket: OperationTicket) -> Result<(), RunError> {
+    let operation = experiment.operations.current_of(ticket);
+    let deadline = experiment.cluster.operation_deadline(operation);
+    if advance(experiment, deadline)? { Ok(()) } else { Err(experiment.cluster.never_completed(operation)) }
+}
+
+/// Prints the value of a `get`, and at a console the result of every operation. Other results go to the transcript
+/// only, after `prefix`.
+pub fn report_answer(
+    experiment: &mut Experiment,
+    command: &OperationCommand,
+    completion: &Completion,
+    prefix: &str,
+) -> Result<(), RunError> {
+    experiment.note_completion(command, completion);
+    let has_failed = match completion {
+        Completion::Ok(InvokeOk { value, .. }) => value.is_none() && command.is_get(),
+        Completion::Error(_) => true,
+    };
+    if has_failed {
+        experiment.note_failure();
+    }
+    match (&command.operation, completion) {
+        (operation, _) if command.is_at_console => experiment.print(&printed::answer(operation, completion))?,
+        (Operation::Get { key }, _) => experiment.print(&format!("{key}:{}", value_in_words(completion)))?,
+        (_, Completion::Ok(_)) => experiment.transcribe(&format!("{prefix}success"))?,
+        (_, Completion::Error(error)) => experiment.transcribe(&format!("{prefix}{}", error.code.err_name()))?,
+    }
+    match completion {
+        Completion::Error(error) if !command.is_get() => warn_of_error(experiment, command, error),
+        Completion::Error(error) => hint_at_reconnection(experiment, command, error.code),
+        Completion::Ok(_) => {
+            experiment.operations.written.note(&command.operation);
+            Ok(())
+        }
+    }
+}
+
+/// Returns what `get` prints after `KEY:`: the value, or an error such as `ERR_KEY`.
+pub fn value_in_words(completion: &Completion) -> String {
+    match completion {
+        Completion::Ok(InvokeOk { value: Some(value), .. }) => value.to_string(),
+        Completion::Ok(InvokeOk { value: None, .. }) => ErrorCode::KEY_DOES_NOT_EXIST.err_name(),
+        Completion::Error(error) => error.code.err_name(),
+    }
+}
+
+/// Warns of a write that failed, or whose result is unknown, unless the command must fail.
+pub fn warn_of_error(
+    experiment: &mut Experiment,
+    command: &OperationCommand,
+    error: &ErrorBody,
+) -> Result<(), RunError> {
+    if experiment.expects_failure() {
+        return Ok(());
+    }
+    let quoted_command = quoted(&command.text);
+    // The text may come from a user's own server, which may leave it out.
+    let warning = match (error.code == ErrorCode::TIMEOUT, error.text.as_str()) {
+        (true, "") => RunWarning::WriteTimedOutWithCode(quoted_command, error.code.name()),
+        (true, text) => RunWarning::WriteTimedOut(quoted_command, quoted(text)),
+        (false, "") => RunWarning::WriteFailedWithCode(quoted_command, error.code.name()),
+        (false, text) => RunWarning::WriteFailed(quoted_command, quoted(text)),
+    };
+    let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
+    let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
+    let details = details.or_else(|| explain_cut_off(experiment, command.client, error.code));
+    experiment.warn_with_details(&warning, &details.unwrap_or_default())
+}
+
+/// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
+/// because golden files have none for a `get`.
+fn hint_at_reconnection(
+    experiment: &mut Experiment,
+    command: &OperationCommand,
+    code: ErrorCode,
+) -> Result<(), RunError> {
+    if experiment.expects_failure() {
+        return Ok(());
+    }
+    // A script may print a timeout on purpose, so this is no warning.
+    if let Some(reason) = explain_cut_off(experiment, command.client, code)
+        && let Some((err, script)) = experiment.error_output()
+    {
+        err.line(format_args!("note: {script}:{}: {reason}", command.line))?;
+    }
+    let Some(advice) = how_to_reconnect(experiment, command.client, code) else { return Ok(()) };
+    let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
+    experiment.report_gap(Gap::warning(GapKind::Other, text))
+}
+
+/// Explains a timeout of a client that is cut off from all servers that it may use. Under gossip that is usually one.
+fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
+    if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual {
+        return None;
+    }
+    let is_cut = |server: &NodeName| experiment.cluster.switch.is_cut_either_way(client, *server);
+    let own = experiment.servers_of(client);
+    let server = own.first().filter(|_| own.iter().all(is_cut))?;
+    let mut others = experiment.servers().into_iter();
+    let reachable = others.find(|other| !is_cut(other) && experiment.cluster.is_running(*other));
+    Some(experiment.settings.services.describe(|| {
+        let join =
+            reachable.map(|other| format!(", or move it with `joinClient {client} {other}`")).unwrap_or_default();
+        format!("{client} is cut off from its server {server}, and uses no other; keep them on one side{join}")
+    }))
+}
+
+/// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.
+fn how_to_reconnect(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
+    if code != ErrorCode::NO_SERVER || !experiment.servers_of(client).is_empty() {
+        return None;
+    }
+    // Under gossip another server may lack what the client has written.
+    let server = *experiment.client_links.last_servers.get(&client)?;
+    let first = if !experiment.cluster.is_alive(server) {
+        format!("`restart {server}`, then ")
+    } else if experiment.cluster.is_paused(server) {
+        format!("`resume {server}`, then ")
+    } else {
+        String::new()
+    };
+    Some(format!("to reconnect it, use {first}`joinClient {client} {server}`"))
+}

@@ -1,0 +1,342 @@
+//! `exec`, `log` and `role`: run commands at nodes with a network of their own, show the output of programs, and find
+//! the leader.
+
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_logs::last_output;
+use splitbrain_script::{
+    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, Servers, SourceSpan, Target, arguments,
+};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::execution::advance_or_idle;
+use crate::inspection::quoted;
+use crate::placeholders::misspelt;
+use crate::printing::print_lines;
+use crate::roles::resolve_targets;
+use crate::state::{
+    BufferedOutput, CheckOutcome, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
+};
+use splitbrain_orchestrator::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
+
+/// The remedy for a command that prints too much.
+pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
+
+arguments! {
+    /// `exec NODES "COMMAND" [within TIME]`
+    pub struct Exec { nodes: Nodes, command: CommandLine, time: Option<Duration> => behind("within") }
+}
+
+impl Command for Exec {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "exec",
+            phase: Phase::Operation,
+            summary: "Run a command on a node's host, and print its output.",
+            details: "The cluster must have been started with `run \"…\" network=ip`. In such a cluster, each client \
+                      is a host on which `exec` can run commands. With several nodes, the command runs on all of them \
+                      concurrently, and each output line is prefixed with the node's name. COMMAND is split into words \
+                      by shell rules, but no shell is started. Placeholders such as `{name}` and `{data}` refer to the \
+                      node, as in `run`. The run fails if the command exits with a nonzero code, or takes longer than \
+                      TIME (10s by default). A command that times out is killed. Use `async` or `par` to run `exec` \
+                      concurrently with other commands.",
+            example: "exec c1 \"redis-cli -h s1 get color\" within 2s",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let started = self.start(experiment, statement)?;
+        // In a `par` block the commands are waited for only after all lines have started.
+        if let Some(buffer) = &mut experiment.reports.buffer {
+            buffer.push(BufferedOutput::AtNodes(started));
+            return Ok(());
+        }
+        report_commands(experiment, &started)
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        misspelt(&self.command, place)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
+    }
+}
+
+impl Exec {
+    /// Starts the command at all nodes, at one instant.
+    pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
+        let limit = self.time.unwrap_or(limits::COMMAND);
+        let order = CommandOrder { words: &self.command, errors: ErrorStream::Joined, limit };
+        let mut tickets = Vec::new();
+        for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)? {
+            tickets.extend(start_at(experiment, node, order)?.map(|ticket| (node, ticket)));
+        }
+        let source = (statement.place.line, statement.canonical());
+        let is_load = experiment.fault_periods.is_open;
+        Ok(StartedCommands { source, command: self.command.join(" "), tickets, is_load })
+    }
+}
+
+/// Waits until the commands of one `exec` have ended, and prints what they have printed. Of several nodes, each line begins
+/// with its node. A command that failed is a finding.
+pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -> Result<(), RunError> {
+    let are_several = started.tickets.len() > 1;
+    for &(node, ticket) in &started.tickets {
+        let ended = await_end(experiment, ticket)?;
+        let prefix =
+            if are_several { format!("{}: ", experiment.settings.services.name_of(node)) } else { String::new() };
+        print_lines(experiment, &prefix, ended.output.lines())?;
+        if ended.is_truncated {
+            let node = experiment.render(node);
+            let message = format!(
+                "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
+                quoted(&started.command)
+            );
+            experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
+        }
+        report_failure(experiment, node, started, &ended)?;
+    }
+    Ok(())
+}
+
+/// Reports a finding if a command at a node has failed.
+pub fn report_failure(
+    experiment: &mut Experiment,
+    node: NodeName,
+    started: &StartedCommands,
+    ended: &EndedCommand,
+) -> Result<(), RunError> {
+    let (command, output) = (quoted(&started.command), ended.output.clone());
+    let failure = match ended.end {
+        CommandEnd::Exited(0) if started.is_load => return Ok(()),
+        CommandEnd::Exited(0) => return experiment.conclude("exec", CheckOutcome::held_for(1, "exit code")),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&output)),
+        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&output)),
+        CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
+    };
+    experiment.note_failure();
+    let is_excused_load = started.is_load && ended.follows_fault;
+    let is_excused = ended.has_met_early_crash || is_excused_load;
+    experiment.reports.failures_excused_by_crash += u64::from(ended.has_met_early_crash);
+    if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
+        let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
+        experiment.report_gap(not_found(&started.command, impact))?;
+    } else if is_excused_load {
+        warn_of_excused_load(experiment, &failure, started.source.0)?;
+    }
+    if is_excused {
+        experiment.fail_as_expected(|| failure.frozen())
+    } else {
+        experiment.conclude("exec", failure.into())
+    }
+}
+
+/// A fault excuses a failure of load, but later checks may then have nothing to examine.
+fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, line: usize) -> Result<(), RunError> {
+    if experiment.expects_failure() {
+        return Ok(());
+    }
+    let failure = experiment.render(failure);
+    let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))
+}
+
+fn not_found(command: &str, impact: Impact) -> Gap {
+    let message = format!(
+        "`{}` failed only because a program or script could not be started; check its name, path and imports",
+        quoted(command)
+    );
+    Gap::new(GapKind::NoEvidence, impact, message)
+}
+
+arguments! {
+    /// `log NODES`
+    pub struct PrintLog { nodes: Nodes }
+}
+
+impl Command for PrintLog {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "log",
+            summary: "Print the last lines of a node's standard error.",
+            details: "For a `network=ip` program, standard output is included. With several nodes, each line is \
+                      prefixed with the node's name. `log all` prints the logs of the clients as well as the servers.",
+            example: "log s1",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let nodes = match self.nodes[..] {
+            [Target::Role(Role::All)] => {
+                let nodes = experiment.cluster.node_names();
+                nodes.into_iter().filter(|node| experiment.cluster.is_alive(*node)).collect()
+            }
+            _ => resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)?,
+        };
+        for &node in &nodes {
+            if !experiment.cluster.is_alive(node) {
+                experiment.refuse(&RunWarning::Dead(node))?;
+                continue;
+            }
+            let prefix = if nodes.len() > 1 {
+                format!("{}: ", experiment.settings.services.name_of(node))
+            } else {
+                String::new()
+            };
+            let lines = experiment.cluster.last_log_lines(node);
+            print_lines(experiment, &prefix, lines)?;
+        }
+        Ok(())
+    }
+}
+
+arguments! {
+    /// `role "COMMAND" [of=SERVERS]`
+    pub struct FindLeader { command: CommandLine, servers: Option<Servers> => key_and_name("of", "SERVERS") }
+}
+
+impl Command for FindLeader {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "role",
+            summary: "Set the command that detects the leader among `network=ip` servers.",
+            details: "Whenever the script refers to the leader, COMMAND runs on each running server. COMMAND must exit \
+                      with code 0 on the leader and with a nonzero code on the other servers. Placeholders such as \
+                      `{name}` and `{address}` refer to the server, as in `run`.\n\n\
+                      `of=db` limits COMMAND, the predefined partitions, and all roles except `all` and `random` to \
+                      these servers, until the next `role`. A script with several services needs it for these.",
+            example: "role \"sh -c 'redis-cli role | grep -q master'\"",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
+        experiment.settings.role_servers = self.servers.as_deref().map(resolve).transpose()?;
+        experiment.settings.leader_command = Some(self.command.clone());
+        Ok(())
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        misspelt(&self.command, place)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds::NETWORK,
+            tells_leader: true,
+            limited_to: self.servers.as_deref(),
+            needs_own_line: self.servers.is_some().then_some("of="),
+            ..CommandFacts::default()
+        }
+    }
+}
+
+/// Finds out which servers lead, by the command that `role` has set: runs it at every server that is alive and not
+/// paused. Does nothing if the script has no `role` command.
+pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
+    let Some(command) = experiment.settings.leader_command.clone() else { return Ok(()) };
+    for server in experiment.servers() {
+        if !experiment.settings.has_role(server) {
+            // An earlier `role` may have found the leader of another service.
+            if experiment.cluster.reported_status(server).role == Some(ServerRole::Leader) {
+                experiment.cluster.note_role(server, ServerRole::Follower);
+            }
+            continue;
+        }
+        if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
+            continue;
+        }
+        let order = CommandOrder { words: &command, errors: ErrorStream::Joined, limit: limits::COMMAND };
+        let ended = run_at(experiment, server, order)?;
+        if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
+            experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
+        }
+        let leads = ended.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
+        // Time has passed while the command ran, so the server may have died.
+        if experiment.cluster.runs_program(server) {
+            experiment.cluster.note_role(server, if leads { ServerRole::Leader } else { ServerRole::Follower });
+        }
+    }
+    prefer_addressed_leader(experiment);
+    Ok(())
+}
+
+/// Lets only servers that take requests lead, if one of them does. The command may succeed by accident beside another
+/// program. Those servers are asked all the same, because they may be the database behind a proxy.
+fn prefer_addressed_leader(experiment: &mut Experiment) {
+    let mut leaders = experiment.servers();
+    leaders.retain(|server| experiment.cluster.reported_status(*server).role == Some(ServerRole::Leader));
+    let (addressed, others): (Vec<_>, Vec<_>) =
+        leaders.into_iter().partition(|server| experiment.takes(*server, RequestKinds::KeyValue));
+    if !addressed.is_empty() {
+        for server in others {
+            experiment.cluster.note_role(server, ServerRole::Follower);
+        }
+    }
+}
+
+/// Runs a command at a node, and lets time pass until the command has ended. If the node cannot run commands, reports that and
+/// returns `None`.
+///
+/// # Errors
+/// If the run cannot continue.
+pub fn run_at(
+    experiment: &mut Experiment,
+    node: NodeName,
+    order: CommandOrder<'_>,
+) -> Result<Option<EndedCommand>, RunError> {
+    start_at(experiment, node, order)?.map(|ticket| await_end(experiment, ticket)).transpose()
+}
+
+/// Starts a command at a node. If the node cannot run commands, reports that and returns `None`.
+pub fn start_at(
+    experiment: &mut Experiment,
+    node: NodeName,
+    order: CommandOrder<'_>,
+) -> Result<Option<CommandTicket>, RunError> {
+    if !experiment.cluster.is_alive(node) {
+        experiment.note_failure();
+        let failure = CommandFailure::ExecAtDead(node);
+        if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
+            warn_of_excused_load(experiment, &failure, experiment.current_line())?;
+            experiment.fail_as_expected(|| failure.frozen())?;
+        } else {
+            if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
+                let node = experiment.render(node);
+                let message = format!("the command did not run, because {node} is dead; run it on a live node");
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            }
+            experiment.report_finding(&failure)?;
+        }
+        return Ok(None);
+    }
+    let started = experiment.node_commands.start(&mut experiment.cluster, node, order)?;
+    if started.is_none() {
+        experiment.refuse(&RunWarning::ExecWithoutNetwork(node))?;
+    }
+    Ok(started)
+}
+
+/// Lets time pass until a command at a node has ended, or was ended because it took too long. Returns its result.
+pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<EndedCommand, RunError> {
+    /// The interval at which the master checks whether the command has ended.
+    const POLL_INTERVAL: Span = Span::milliseconds(1);
+    experiment.node_commands.note_awaited(ticket, experiment.current().cloned());
+    loop {
+        experiment.node_commands.update(&mut experiment.cluster)?;
+        if let Some(ended) = experiment.node_commands.take(ticket) {
+            return Ok(ended);
+        }
+        let now = experiment.cluster.present();
+        let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
+        let next = deadline.min(now + POLL_INTERVAL);
+        // The cluster must run meanwhile, because the command may wait for answers of nodes.
+        while advance_or_idle(experiment, next)? {}
+    }
+}

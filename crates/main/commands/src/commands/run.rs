@@ -1,0 +1,470 @@
+//! `run`: its options, where each of them applies, and the [`NodeSpec`] that they make.
+
+use std::path::Path;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use splitbrain_core::addresses::address_of;
+use splitbrain_core::base::{NamedServices, NodeName, OutsideService};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
+use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
+use splitbrain_core::wire::program_disk::DiskModel;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, CommandLine, Consoles, Diagnostic, LineReader, OutsideServices, Port, SourceSpan,
+    Text, Variables, arguments,
+};
+
+use crate::command::{Command, Statement};
+use crate::commands::stalls::ThreadMode;
+use crate::placeholders::misspelt;
+use crate::state::{Experiment, Settings};
+use splitbrain_orchestrator::{
+    NodeSpec, OptionRequirement, ProgramNetwork, RunError, ServerProgram, Servers, WorkingDirectory,
+    fill_in_with_network,
+};
+
+/// The name of the command.
+const RUN: &str = "run";
+
+arguments! {
+    /// `run "COMMAND" [agreement AGREEMENT] [OPTION=VALUE]...`
+    #[derive(Clone)]
+    pub struct RunProgram {
+        command: CommandLine,
+        agreement: Option<ConsistencyChoice> => behind("agreement"),
+        network: Option<NetworkChoice> => key_and_name("network", "NETWORK"),
+        port: Option<Port> => key_and_name("port", "PORT"),
+        ready: Option<Text> => key_and_name("ready", "TEXT"),
+        folder: Option<Text> => key_and_name("folder", "PATH"),
+        user: Option<Text> => key_and_name("user", "NAME"),
+        environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
+        outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
+        names: Option<Text> => key_and_name("names", "NAME..."),
+        adapter: Option<CommandLine> => key_and_name("adapter", "COMMAND"),
+        gateway: Option<GatewayChoice> => key_and_name("gateway", "GATEWAY"),
+        read: Option<CommandLine> => key_and_name("read", "COMMAND"),
+        write: Option<CommandLine> => key_and_name("write", "COMMAND"),
+        disk: Option<DiskModelChoice> => key_and_name("disk", "MODEL"),
+        client: Option<CommandLine> => key_and_name("client", "COMMAND"),
+        console: Option<ConsoleChoice> => key_and_name("console", "CONSOLE"),
+        threads: Option<ThreadMode> => key_and_name("threads", "THREADS"),
+    }
+}
+
+/// The words for a [`ProgramNetwork`].
+pub struct NetworkChoice;
+
+impl Choices for NetworkChoice {
+    type Chosen = ProgramNetwork;
+
+    fn choices() -> Vec<Choice<ProgramNetwork>> {
+        vec![
+            Choice::word("ip", ProgramNetwork::Ip),
+            Choice::word("dual", ProgramNetwork::Dual),
+            Choice::word("localhost", ProgramNetwork::Localhost),
+        ]
+    }
+}
+
+/// The words for a [`ConsoleKind`].
+pub struct ConsoleChoice;
+
+impl Choices for ConsoleChoice {
+    type Chosen = ConsoleKind;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("terminal", ConsoleKind::Terminal), Choice::word("log", ConsoleKind::Log)]
+    }
+}
+
+/// The words for a [`Gateway`].
+pub struct GatewayChoice;
+
+impl Choices for GatewayChoice {
+    type Chosen = Gateway;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        GATEWAYS.iter().map(|gateway| Choice::word(gateway.name(), *gateway)).collect()
+    }
+}
+
+/// The words for a [`DiskModel`].
+pub struct DiskModelChoice;
+
+impl Choices for DiskModelChoice {
+    type Chosen = DiskModel;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("journal", DiskModel::Journal), Choice::word("posix", DiskModel::Posix)]
+    }
+}
+
+/// The words for a [`Consistency`].
+pub struct ConsistencyChoice;
+
+impl Choices for ConsistencyChoice {
+    type Chosen = Consistency;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("eventual", Consistency::Eventual), Choice::word("consensus", Consistency::Consensus)]
+    }
+}
+
+impl RunProgram {
+    /// Returns what the given options require. If several cannot work, the error names the first.
+    fn requirements(&self) -> Vec<(&'static str, OptionRequirement)> {
+        use OptionRequirement::{Network, NetworkChoice, PrivateDirectories, Supervisor};
+        let directory = self.working_directory();
+        let table: &[(&'static str, bool, &[OptionRequirement])] = &[
+            ("network=localhost", self.network == Some(ProgramNetwork::Localhost), &[Supervisor]),
+            ("client", self.client.is_some(), &[NetworkChoice, Supervisor]),
+            ("console", self.console.is_some(), &[NetworkChoice]),
+            ("console=terminal", self.console == Some(ConsoleKind::Terminal), &[Supervisor]),
+            ("ready", self.ready.is_some(), &[Network]),
+            ("folder", self.folder.is_some(), &[Network]),
+            ("user", self.user.is_some(), &[Network, PrivateDirectories]),
+            ("folder={project}", directory == WorkingDirectory::Project, &[PrivateDirectories]),
+            ("folder={copy}", matches!(directory, WorkingDirectory::Copy(_)), &[Supervisor]),
+            ("env", self.environment.is_some(), &[Network]),
+            ("outside", self.outside.is_some(), &[Network]),
+            ("names", self.names.is_some(), &[Network]),
+            ("adapter", self.adapter.is_some(), &[Network, Supervisor]),
+            ("read", self.read.is_some(), &[Network]),
+            ("write", self.write.is_some(), &[Network]),
+            ("threads", self.threads.is_some(), &[Supervisor]),
+        ];
+        let mut requirements = Vec::new();
+        for &(option, is_given, needed) in table {
+            if is_given {
+                requirements.extend(needed.iter().map(|requirement| (option, *requirement)));
+            }
+        }
+        requirements
+    }
+
+    fn spec(&self) -> NodeSpec {
+        let port = self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port().into()));
+        // A port implies a network. `client` and `console` without one are an error, which must not cause further ones.
+        let needs_network = port.is_some() || self.client.is_some() || self.console.is_some();
+        let network = if needs_network { self.network.or(Some(ProgramNetwork::Ip)) } else { self.network };
+        // Programs for one machine, and those with a client program, are usually written for terminals.
+        let is_interactive = network == Some(ProgramNetwork::Localhost) || self.client.is_some();
+        NodeSpec {
+            words: self.command.clone(),
+            client: self.client.clone().unwrap_or_default(),
+            agreement: if network.is_none() { self.agreement } else { None },
+            network,
+            environment: self.environment.clone().unwrap_or_default(),
+            folder: self.working_directory(),
+            port,
+            ready: self.ready.clone(),
+            outside: self.outside.clone().unwrap_or_default(),
+            access: self.access(),
+            names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
+            services: NamedServices::default(),
+            disk: self.disk.unwrap_or_default(),
+            options: NodeOptions {
+                user: self.user.clone(),
+                console: self.console.unwrap_or(if is_interactive { ConsoleKind::Terminal } else { ConsoleKind::Log }),
+                threads: self.threads.map(ThreadMode::plan),
+            },
+            requirements: self.requirements(),
+        }
+    }
+
+    fn access(&self) -> Option<Access> {
+        if let Some(gateway) = self.gateway {
+            Some(Access::Gateway(gateway, gateway.port()))
+        } else if let (Some(read), Some(write)) = (self.read.clone(), self.write.clone()) {
+            Some(Access::Commands(ClientCommands { read, write }))
+        } else {
+            self.adapter.clone().map(Access::Adapter)
+        }
+    }
+
+    /// Programs for one machine keep their state in the working directory, where it would reach the next run.
+    fn working_directory(&self) -> WorkingDirectory {
+        match self.folder.as_deref() {
+            None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy(None),
+            None => WorkingDirectory::Inherited,
+            Some("{project}") => WorkingDirectory::Project,
+            Some("{copy}") => WorkingDirectory::Copy(None),
+            Some(path) => match path.strip_prefix("{copy}/") {
+                Some(inside) => WorkingDirectory::Copy(Some(inside.to_owned())),
+                None => WorkingDirectory::Path(path.to_owned()),
+            },
+        }
+    }
+}
+
+impl Command for RunProgram {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: RUN,
+            summary: "Run your own program on all servers started after this command.",
+            details: "COMMAND is split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to \
+                      the server's number and name, such as `0` and `s0`. `{id-1}` and `{id+5000}` expand to sums.\n\n\
+                      By default, the program exchanges JSON messages on standard input and output; this is called the \
+                      node protocol. A plain Maelstrom program works as it is. A program may also support lockstep \
+                      mode, in which it gets its time and its timers from splitbrain. See `master help manual node-protocol`. The option `agreement consensus` \
+                      declares that the program is a consensus system. A client may then send its requests to any \
+                      server, not only to the server that it joined. The client tries the next server if the current \
+                      server does not respond or returns error 11 (the error that a non-leader returns). Instead of \
+                      relying on the `agreement` option, the program can declare `\"agreement\":\"consensus\"` in its \
+                      `init_ok` message.\n\n\
+                      With `network=ip`, the program uses TCP or UDP instead of the node protocol. Each server and \
+                      client then gets its own IP address and hostname (such as s1), and `exec` can run commands on \
+                      these hosts. `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one \
+                      hostname and its ports, like the processes of one machine, and traffic to a port goes to the \
+                      node that has bound it. Nodes can reach an external service only if the `outside` option lists \
+                      it, and only by hostname. The `names` option adds hostnames. `db` resolves to the addresses of \
+                      all servers that run this program, and `db{id}` gives each server its own: db1, db2.\n\n\
+                      The `port` option makes the `cluster` command wait until the servers listen on TCP port PORT, \
+                      which may depend on the server, as in `port={id+7000}`. Without `network`, it implies \
+                      `network=ip`. The `ready` option makes `cluster` wait until the servers write TEXT to standard \
+                      output or standard error.\n\n\
+                      `folder` sets the working directory, and `env` sets environment variables. In `folder`, `env` \
+                      and COMMAND, `{address}` expands to the server's address, and `{data}` expands to the server's \
+                      persistent data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy \
+                      of PATTERN per server. In each copy, the words NAME, ADDRESS and ID are replaced with that \
+                      server's name, address and number. For example, with two servers, `{servers:NAME:2380}` expands \
+                      to `s1:2380,s2:2380`. When a server restarts, its list gains only the new servers that run the \
+                      same COMMAND. Two options make a run in virtual time the same on every host: with \
+                      `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
+                      and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
+                      default for `network=localhost`, each node works in its own copy of your working directory.\n\n\
+                      `disk=posix` lets `crash` take everything that POSIX does not protect, instead of what ext4 and \
+                      XFS can lose; see `master help manual disks`.\n\n\
+                      `threads=random` holds single threads at locks and syscalls, as the seed chooses, so that races \
+                      show. `threads=scripted` holds them only as `stall` commands say; see \
+                      `master help manual threads`.\n\n\
+                      `client` gives each client a program, too. With `console=terminal`, which `client` and \
+                      `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
+                      `master help manual consoles`.\n\n\
+                      The `adapter` option connects any workload to the servers: it names a program that reads \
+                      requests as JSON lines and performs them with the system's own driver; see \
+                      `master help manual adapters`. For `call` and the workloads lin-kv, register and durable there are two more ways. You can \
+                      supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
+                      option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
+                      option selects built-in code that speaks the servers' own protocol. It accepts these values:",
+            glossary: GATEWAYS.iter().map(|gateway| (gateway.name(), gateway.summary())).collect(),
+            example: "run \"python3 server.py\"",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let spec = NodeSpec { services: experiment.settings.services.clone(), ..self.spec() };
+        // Not an error, because a program may have such an argument.
+        if self.network.is_none()
+            && let Some(network) = spec.words.iter().find_map(|word| word.strip_prefix("network="))
+            && ["ip", "dual", "localhost"].contains(&network)
+        {
+            let message = format!(
+                "`network={network}` is passed to the program; for the option, write `run \"COMMAND\" network={network}`, \
+                 or in YAML `- run: {{command: COMMAND, network: {network}}}`"
+            );
+            experiment.report_gap(Gap::warning(GapKind::Other, message))?;
+        }
+        if self.agreement.is_some() && spec.network.is_some() {
+            let message = "`agreement` has no effect on a program with a `network`; remove it, and check consistency \
+                           with `workload lin-kv`";
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+        }
+        experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
+        experiment.checks_disk_option = self.disk.is_some();
+        Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks |= self.disk.is_some();
+    }
+
+    fn node_spec(&self) -> Option<NodeSpec> {
+        Some(self.spec())
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let spec = self.spec();
+        if self.network.is_none() && spec.port.is_none() {
+            return check_without_network(&spec, place);
+        }
+        self.check_outside(&spec, place)
+            .or_else(|| self.check_access(place))
+            .or_else(|| check_names(&spec, place))
+            .or_else(|| self.check_placeholders(place))
+    }
+}
+
+/// Sets the option `threads` of a `run` statement, in both its action and its text.
+///
+/// # Panics
+/// If the statement is another command.
+pub fn set_threads(statement: &mut Statement, mode: ThreadMode) {
+    let run = statement.action.downcast::<RunProgram>().expect("only `run` has the option `threads`").clone();
+    statement.action = Arc::new(RunProgram { threads: Some(mode), ..run });
+    statement.set_option("threads", Some(mode.word()));
+}
+
+/// Returns who reads lines such as `s1: TEXT` after a command, if it changes that.
+pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Arc<dyn Command>>) -> Option<Consoles> {
+    if command.name != RUN {
+        return None;
+    }
+    let Some(spec) = action.and_then(|action| action.node_spec()) else {
+        // After a `run` with errors any line is accepted, so that one error does not cause many.
+        return Some(Consoles { servers: LineReader::Program, clients: LineReader::Program });
+    };
+    let servers = match spec.options.console {
+        ConsoleKind::Terminal => LineReader::Program,
+        // Released scripts use `s1: failProcess` and `s1: failLink 2` with `network=ip`.
+        ConsoleKind::Log if spec.network.is_some() => LineReader::Both,
+        ConsoleKind::Log => LineReader::BuiltIn,
+    };
+    let clients = if spec.client.is_empty() { LineReader::BuiltIn } else { LineReader::Program };
+    Some(Consoles { servers, clients })
+}
+
+/// Validation.
+impl RunProgram {
+    fn check_outside(&self, spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+        if spec.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
+            let text = "`outside` cannot be combined with `network=localhost`";
+            let label = "`outside` needs real time, and `network=localhost` needs virtual time";
+            return Some(Diagnostic::new(text, place).label(label));
+        }
+        let server_port = spec.port.as_ref()?.common()?;
+        let taken = spec.outside.iter().find(|service| service.port == server_port)?;
+        let OutsideService { name, port, host, host_port } = taken;
+        let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
+        // The help proposes any other port. The greatest one is 65,535.
+        let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
+        let label = format!("this command uses port {port} for both the servers and `{name}`");
+        let help = format!(
+            "write `{name}:{other}={host}:{host_port}`, so that nodes reach {host}:{host_port} by connecting \
+             to {name}:{other}"
+        );
+        Some(Diagnostic::new(text, place).label(label).help(help))
+    }
+
+    fn check_access(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.read.is_some() != self.write.is_some() || self.read.is_some() && self.gateway.is_some() {
+            let text = "`read` and `write` must be given together, and cannot be combined with `gateway`";
+            return Some(Diagnostic::new(text, place).label("give either both `read` and `write`, or `gateway`"));
+        }
+        if self.adapter.is_some() && (self.read.is_some() || self.gateway.is_some()) {
+            let text = "`adapter` cannot be combined with `gateway`, `read` or `write`";
+            return Some(Diagnostic::new(text, place).label("give only one way for requests to reach the servers"));
+        }
+        None
+    }
+
+    fn check_placeholders(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let lacks = |command: &Option<Vec<String>>, placeholder: &str| {
+            command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(placeholder)))
+        };
+        if lacks(&self.read, "{key}") || lacks(&self.write, "{key}") || lacks(&self.write, "{value}") {
+            let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
+            return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
+        }
+        let clients = self.read.iter().chain(&self.write).chain(&self.client).chain(&self.adapter).flatten();
+        let values = self.environment.iter().flatten().map(|(_, value)| value);
+        misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place)
+    }
+}
+
+fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+    if let Some(key) = spec.option_requiring(OptionRequirement::NetworkChoice) {
+        let help = "add `network=localhost` if the programs call each other on one machine, or `network=ip` if \
+                    each has its own host";
+        let text = format!("the option `{key}` requires `network`");
+        return Some(Diagnostic::new(text, place).label("this command sets no network").help(help));
+    }
+    let key = spec.option_requiring(OptionRequirement::Network)?;
+    let text = format!("the option `{key}` applies only to programs that use TCP or UDP");
+    let help = "if the program uses TCP or UDP, add `network=ip` after the command";
+    Some(Diagnostic::new(text, place).label("this command does not set `network=ip`").help(help))
+}
+
+fn check_names(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+    let is_host = |name: &String| {
+        let servers = Servers {
+            names: &[NodeName::server(1), NodeName::server(2)],
+            services: &NamedServices::default(),
+            address_of,
+        };
+        let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '.'].contains(&c);
+        name.chars().all(is_allowed) && name != "localhost" && name.parse::<NodeName>().is_err()
+    };
+    if let Some(name) = spec.names.iter().find(|name| !is_host(name)) {
+        let text = format!("invalid hostname `{name}` in `names`");
+        let help = "use only letters, digits, `-`, `.` and `{id}`; `localhost` and node names such as s1 are reserved";
+        return Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help));
+    }
+    if let Some(name) = spec.options.user.as_ref().filter(|name| !is_user_name(name)) {
+        let text = format!("invalid user name `{name}`");
+        let help =
+            format!("use at most {MAX_USER_NAME_BYTES} letters, digits, `_` and `-`, and start with a letter or `_`");
+        return Some(Diagnostic::new(text, place).label("in the `user` option of this command").help(help));
+    }
+    None
+}
+
+/// The limit of `useradd`.
+const MAX_USER_NAME_BYTES: usize = 32;
+
+fn is_user_name(name: &str) -> bool {
+    name.len() <= MAX_USER_NAME_BYTES
+        && name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+        && name.chars().all(|character| character.is_ascii_alphanumeric() || ['_', '-'].contains(&character))
+}
+
+#[cfg(test)]
+mod tests {
+    use splitbrain_script::{Source, parse};
+
+    use super::*;
+    use crate::commands::TABLE;
+
+    fn run_with(options: &str) -> Statement {
+        let source = Source::from_bytes("test", format!("run \"server\" {options}").into()).unwrap();
+        parse(&TABLE, &source).unwrap().statements.remove(0)
+    }
+
+    #[test]
+    fn setting_threads_equals_writing_the_option() {
+        let expected = run_with("disk=posix threads=scripted");
+        for options in ["disk=posix", "threads=random disk=posix"] {
+            let mut run = run_with(options);
+            set_threads(&mut run, ThreadMode::Scripted);
+            assert_eq!(run.canonical(), expected.canonical());
+            assert_eq!(run.action.node_spec(), expected.action.node_spec());
+        }
+    }
+
+    #[test]
+    fn a_missing_network_is_an_error_of_the_run_line_only() {
+        let run = run_with("client=cli");
+        assert!(run.action.argument_error(run.place).is_some());
+        assert!(run.action.node_spec().unwrap().network.is_some());
+    }
+
+    #[test]
+    fn a_requirement_names_the_option_that_causes_it() {
+        use OptionRequirement::{Network, PrivateDirectories, Supervisor};
+        for (options, requirement, expected) in [
+            ("network=localhost", Supervisor, Some("network=localhost")),
+            ("port=80 console=log folder=data", Supervisor, None),
+            ("port=80 folder={copy}/src threads=random", Supervisor, Some("folder={copy}")),
+            ("port=80 folder={project}", PrivateDirectories, Some("folder={project}")),
+            ("disk=posix threads=random", Network, None),
+            ("write=put", Network, Some("write")),
+        ] {
+            let spec = run_with(options).action.node_spec().unwrap();
+            assert_eq!(spec.option_requiring(requirement), expected, "{options}");
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! Commands that start, kill and restart servers, and print their state.
+
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::trace::Death;
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wire::printed;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Diagnostic, Duration, NewServer, Programs, Servers,
+    SourceSpan, arguments,
+};
+
+use crate::beginnings::await_readiness;
+use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement};
+use crate::commands::workloads::introduce_again;
+use crate::execution::handle_node_exits;
+use crate::inspection::{Inspected, chain_length, inspect};
+use crate::printing::{print_each, print_lines};
+use crate::roles::resolve_targets;
+use crate::state::{Experiment, Settings};
+use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster};
+
+arguments! {
+    /// `joinServer ID [within TIME]`
+    pub struct JoinServer { id: NewServer, time: Option<Duration> => behind("within") }
+}
+
+/// Returns whether a server belongs to one named service, and the latest `run` line to another.
+fn is_program_of_other_service(experiment: &Experiment, server: NodeName) -> bool {
+    let (services, latest) = (&experiment.settings.services, experiment.settings.server_program.spec());
+    let Some(own) = services.of(server) else { return false };
+    let mut others = services.all().iter().filter(|other| other.name != own.name).flat_map(|other| other.servers());
+    others.any(|other| experiment.cluster.spec_of(other) == latest)
+}
+
+impl Command for JoinServer {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "joinServer",
+            summary: "Start a server and connect it to all other servers.",
+            details: "If ID names a dead server, that server restarts and keeps the data on its disk. Any cut links of \
+                      that server are restored. (The `restart` command, by contrast, leaves links cut.) If `run` has \
+                      selected another program since the server last started, the server runs the new program. If the \
+                      server runs your own program, the command waits up to TIME for it to become ready.",
+            example: "joinServer s4",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let server = self.id;
+        if experiment.cluster.runs_program(server) {
+            return experiment.refuse(&RunWarning::AlreadyRunning(server));
+        }
+        // Unlike `restart`, this command also connects a dead server to the others again.
+        experiment.cluster.switch.mend_links_of(server);
+        let is_new = experiment.servers.insert(server);
+        if is_new && experiment.cluster.isolate_new_server(server)? {
+            experiment.warn(&RunWarning::JoinsPartition(server))?;
+        }
+        if is_program_of_other_service(experiment, server) {
+            experiment.restart(server)?;
+        } else {
+            experiment.start(server)?;
+        }
+        // Faults outlive a server's program, and the new program may be one that they cannot reach.
+        let cluster = &experiment.cluster;
+        if !cluster.can_lose_power(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
+            experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
+        }
+        introduce_again(experiment, server)?;
+        await_readiness(experiment, self.time)?;
+        // The others know a server that has joined before.
+        if is_new { tell_members(experiment, server) } else { Ok(()) }
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.members.insert(self.id);
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { joins: Some(self.id), ..CommandFacts::default() }
+    }
+}
+
+/// Tells the other servers that a new one has joined.
+fn tell_members(experiment: &mut Experiment, new: NodeName) -> Result<(), RunError> {
+    let servers = experiment.servers();
+    // A user's consensus server may adopt this list, so it must be the one that `init` gave the new server. Built-in
+    // consensus servers ignore the message, whose content is part of their trace hashes.
+    let settings = &experiment.settings;
+    let is_built_in = matches!(settings.server_program, ServerProgram::Protocol(_)) && !settings.has_own_machine();
+    let members = Control::Members { servers: if is_built_in { servers.clone() } else { experiment.members() } };
+    for server in servers {
+        if server != new && experiment.cluster.is_alive(server) {
+            experiment.cluster.control(server, &members)?;
+        }
+    }
+    Ok(())
+}
+
+/// The names of this command at a console that let a server leave, and not crash.
+const LEAVES: &[&str] = &["exit", "quit", "e"];
+
+arguments! {
+    /// `killServer SERVERS`
+    pub struct Kill { servers: Programs }
+}
+
+impl Command for Kill {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "killServer",
+            aliases: &["kill", "failProcess"],
+            consoles: &[
+                ConsoleForm {
+                    of: NodeKind::Server,
+                    names: &["failProcess", "kill", "killServer"],
+                    shape: ConsoleShape::Own,
+                    example: "s1: failProcess",
+                    summary: "Crash this server immediately.",
+                },
+                ConsoleForm {
+                    of: NodeKind::Server,
+                    names: LEAVES,
+                    shape: ConsoleShape::Own,
+                    example: "s1: e",
+                    summary: "Exit the server.",
+                },
+            ],
+            summary: "Kill a server immediately, before the next command starts.",
+            details: "Messages that the server has already sent are still delivered. All of its disk writes survive, \
+                      even unsynced writes. To discard unsynced writes, use `crash` instead. Under the gossip \
+                      protocol, clients stop using the killed server until `joinClient` or `createConnection` \
+                      reconnects them. Under a consensus protocol, clients fail over to another server.",
+            example: "killServer s1",
+            scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
+            if experiment.cluster.is_alive(server) {
+                experiment.cluster.die(server, Death::Killed)?;
+                handle_node_exits(experiment)?;
+            } else {
+                experiment.refuse(&RunWarning::AlreadyDead(server))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn console_request(&self, typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        Some(if LEAVES.contains(&typed_name) { ConsoleRequest::Leave } else { ConsoleRequest::Fail })
+    }
+}
+
+arguments! {
+    /// `restart SERVERS [within TIME] [wait=ready|none]`
+    pub struct Restart {
+        servers: Programs,
+        time: Option<Duration> => behind("within"),
+        wait: Option<RestartWait> => key_and_name("wait", "WAIT"),
+    }
+}
+
+/// What `restart` waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestartWait {
+    Ready,
+    Nothing,
+}
+
+impl Choices for RestartWait {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("ready", Self::Ready), Choice::word("none", Self::Nothing)]
+    }
+}
+
+impl Command for Restart {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "restart",
+            summary: "Restart a server that has been killed, has crashed or has exited. The server keeps the data on \
+                      its disk.",
+            details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. Under \
+                      the gossip protocol, clients use the restarted server only after `joinClient` or \
+                      `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
+                      committed blocks (log entries) from its disk, and receives any missing blocks from the leader. \
+                      If the server runs your own program, the command waits up to TIME for it to become ready. With \
+                      `wait=none` it returns at once, and the next `restart` or `joinServer` waits for that server \
+                      too. Use it for a server that needs a quorum to become ready.",
+            example: "restart s1",
+            scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let is_dead = |cluster: &SimulatedCluster, server| !cluster.runs_program(server);
+        for server in resolve_targets(experiment, statement, &self.servers, is_dead)? {
+            if experiment.cluster.runs_program(server) {
+                experiment.refuse(&RunWarning::StillAlive(server))?;
+            } else {
+                experiment.restart(server)?;
+                introduce_again(experiment, server)?;
+            }
+        }
+        if self.wait == Some(RestartWait::Nothing) { Ok(()) } else { await_readiness(experiment, self.time) }
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.wait != Some(RestartWait::Nothing) || self.time.is_none() {
+            return None;
+        }
+
+        let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
+        Some(error.label("in this command").help("remove one of them"))
+    }
+}
+
+arguments! {
+    /// `printStore ID`
+    pub struct PrintStore { id: Servers }
+}
+
+impl Command for PrintStore {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "printStore",
+            aliases: &["printKVStore"],
+            consoles: &[ConsoleForm {
+                of: NodeKind::Server,
+                names: &["printKVStore", "printStore", "print kv"],
+                shape: ConsoleShape::Own,
+                example: "s1: printKVStore",
+                summary: "Print this server's store, one `key:value` per line, sorted by key in byte order.",
+            }],
+            summary: "Print a server's store, one `key:value` per line, sorted by key in byte order.",
+            details: "For a dead or paused server, only a warning is printed.",
+            example: "printStore s1",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
+            let Some(store) = inspect_or_refuse(experiment, server, "store", SimulatedCluster::inspect_store)? else {
+                return Ok(());
+            };
+            let lines = printed::store(store.iter().map(|(key, value)| (key, value)));
+            print_lines(experiment, margin, lines)
+        })
+    }
+
+    fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        Some(ConsoleRequest::Show(ShownState::Store))
+    }
+}
+
+arguments! {
+    /// `printBlockchain ID`
+    pub struct PrintBlockchain { id: Servers }
+}
+
+impl Command for PrintBlockchain {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "printBlockchain",
+            consoles: &[ConsoleForm {
+                of: NodeKind::Server,
+                names: &["printBlockchain", "print blockchain", "print bc"],
+                shape: ConsoleShape::Own,
+                example: "s1: print bc",
+                summary: "Print the committed blocks (log entries).",
+            }],
+            summary: "Print a server's blockchain, one block per line.",
+            details: "A block is a log entry that holds one client operation. Each line has the form `HEIGHT OPERATION \
+                      client=C request=N nonce=K previous=HASH hash=HASH`. HEIGHT is the block's position, C is the \
+                      client, N is that client's request number, and K is the proof-of-work nonce. The command also \
+                      verifies the chain, and fails the run if the chain is invalid. Under the gossip protocol, each \
+                      server has its own chain. That chain lists writes in the order in which the server applied them. \
+                      A write is left out of the chain if the server already had a newer value for the key when the \
+                      write arrived.",
+            example: "printBlockchain s1",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
+            let Some(blocks) = inspect_or_refuse(experiment, server, "blockchain", SimulatedCluster::inspect_chain)?
+            else {
+                return Ok(());
+            };
+            print_lines(experiment, margin, &blocks)?;
+            experiment.verify_chain(server, &blocks)
+        })
+    }
+
+    fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        Some(ConsoleRequest::Show(ShownState::Blockchain))
+    }
+}
+
+arguments! {
+    /// `printDepth ID`
+    pub struct PrintDepth { id: Servers }
+}
+
+impl Command for PrintDepth {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "printDepth",
+            consoles: &[ConsoleForm {
+                of: NodeKind::Server,
+                names: &["printDepth", "print depth"],
+                shape: ConsoleShape::Own,
+                example: "s1: print depth",
+                summary: "Print the number of committed blocks (log entries).",
+            }],
+            summary: "Print the number of blocks in a server's blockchain.",
+            details: "A block is a log entry that holds one client operation. Only committed blocks are counted.",
+            example: "printDepth s1",
+            scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
+            let depth = inspect_or_refuse(experiment, server, "blockchain", chain_length)?;
+            print_lines(experiment, margin, depth)
+        })
+    }
+
+    fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
+        Some(ConsoleRequest::Show(ShownState::Depth))
+    }
+}
+
+/// Reads a part of a server's state. Warns and returns `None` if the server is dead or paused, or shows no such part.
+pub(super) fn inspect_or_refuse<T>(
+    experiment: &mut Experiment,
+    server: NodeName,
+    part: &str,
+    read: impl FnOnce(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
+) -> Result<Option<T>, RunError> {
+    let why = match inspect(experiment, server, read)? {
+        Inspected::Shown(shown) => return Ok(Some(shown)),
+        Inspected::NotShown => RunWarning::StateNotShown(server, part.to_owned()),
+        Inspected::Paused => RunWarning::StateOfPaused(server),
+        Inspected::Dead => RunWarning::StateOfDead(server),
+    };
+    experiment.refuse(&why)?;
+    Ok(None)
+}

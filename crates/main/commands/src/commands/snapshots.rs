@@ -1,0 +1,360 @@
+//! `snapshot`: writes the blockchains and stores of servers as a text that people review and compare with a golden
+//! file.
+//!
+//! ```text
+//! s1, s2: chain of 2 blocks
+//!   1 put color blue (c1, request 1)
+//!   2 get color (c2, request 1)
+//! s1, s2: store of 1 key
+//!   color: blue
+//! s3: dead
+//! ```
+//!
+//! Servers with equal state share an entry. A store has one line for each key, in byte order, so that a diff shows
+//! which keys changed. Keys, values and operations are in canonical form.
+//!
+//! Hashes are left out by default, because one change in a chain would change all later ones. The chain is verified instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::{NamedServices, NodeName, counted};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::wire::printed;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, CommandLine, Diagnostic, NewSnapshot, Programs, SourceSpan, arguments,
+};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::commands::dumps::dump_all;
+use crate::inspection::{Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries};
+use crate::placeholders::misspelt;
+use crate::roles::resolve_targets;
+use crate::state::{CommandOutput, Experiment};
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
+
+arguments! {
+    /// `snapshot NAME [of=SERVERS] [parts=PARTS] [exec="COMMAND"]`
+    pub struct Snapshot {
+        name: NewSnapshot,
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
+        parts: Option<BTreeSet<SnapshotPart>> => key_and_name("parts", "PARTS"),
+        command: Option<CommandLine> => key_and_name("exec", "COMMAND"),
+    }
+}
+
+impl Choices for SnapshotPart {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        Self::EVERY.map(|part| Choice::word(part.word(), part)).into()
+    }
+}
+
+impl Command for Snapshot {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "snapshot",
+            summary: "Capture the servers' blockchains and stores for comparison with a golden file.",
+            details: "By default, the snapshot covers all servers that have joined. `of=SERVERS` limits the snapshot \
+                      to the listed servers. Servers with identical state are listed together. PARTS selects what to \
+                      capture, as a comma-separated list of `chain` (the blockchain), `store` (the keys and values) \
+                      and `hashes`. `hashes` is like `chain`, but also shows each block's nonce, hash and previous \
+                      hash. `output` is what each program with a `network` has printed since the last line that was \
+                      typed at it. PARTS defaults to `output` for programs on terminals, and otherwise to \
+                      `chain,store`. By default, the snapshot is printed. With --snapshots \
+                      DIR, the snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot \
+                      is written to that file. NAME must be unique within the script.\n\n\
+                      For programs with a `network`, `exec=\"COMMAND\"` captures the standard output of a command that \
+                      prints the state, in place of PARTS. It starts on all running servers at once, as with `exec`. \
+                      The run fails unless it exits with code 0 within 10s. It may print up to 1 MiB.",
+            example: "snapshot healed of=s1,s2 parts=store",
+            scripts: &["snapshots/servers-that-hold-the-same-are-said-once"],
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let mut servers = match &self.servers {
+            Some(named) => resolve_targets(experiment, statement, named, |_, _| true)?,
+            None => experiment.servers(),
+        };
+        servers.sort_unstable();
+        let text = if let Some(command) = &self.command {
+            let mut text = SnapshotText::new(experiment);
+            text.add(SnapshotPart::Output, "line", dump_all(experiment, statement, &servers, command)?, Vec::clone);
+            text
+        } else {
+            self.capture_parts(experiment, &servers)?
+        };
+        let text = text.into_text();
+        if text.is_empty() {
+            experiment.warn(&RunWarning::EmptySnapshot)?;
+        }
+        // Golden files are compared only after the run: what a run does must not depend on files beside it.
+        experiment.output(CommandOutput::Snapshot { line: statement.place.line, name: self.name.clone(), text })
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        let facts = CommandFacts { is_decided_later: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
+        if self.command.is_none() {
+            return facts;
+        }
+        CommandFacts { needs: NodeNeeds::NETWORK, needs_own_line: Some("exec="), takes_time: true, ..facts }
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let command = self.command.as_ref()?;
+        if self.parts.is_some() {
+            return Some(Diagnostic::new("`exec=` cannot be combined with `parts=`", place).help("take two snapshots"));
+        }
+        misspelt(command, place)
+    }
+}
+
+impl Snapshot {
+    /// Captures what the servers report or have printed, and reports a gap if that is nothing.
+    fn capture_parts(&self, experiment: &mut Experiment, servers: &[NodeName]) -> Result<SnapshotText, RunError> {
+        let has_terminal = servers.iter().any(|server| experiment.cluster.has_terminal(*server));
+        let usual: &[_] =
+            if has_terminal { &[SnapshotPart::Output] } else { &[SnapshotPart::Chain, SnapshotPart::Store] };
+        let mut parts = self.parts.clone().unwrap_or_else(|| usual.iter().copied().collect());
+        if parts.contains(&SnapshotPart::Hashes) {
+            parts.remove(&SnapshotPart::Chain);
+        }
+        let text = snapshot_of(experiment, servers, parts.iter().copied())?;
+        let gap = if text.has_state {
+            None
+        } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
+            missing_output(experiment, servers)?
+        } else {
+            missing_state(&experiment.cluster, servers, &text)
+        };
+        if let Some(gap) = gap {
+            experiment.report_gap(gap)?;
+        }
+        Ok(text)
+    }
+}
+
+/// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
+/// would show their state otherwise.
+fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
+    let could_show = |server: &NodeName| !cluster.capabilities(*server).network;
+    if text.absent.keys().any(could_show) && text.lines.is_empty() {
+        return None;
+    }
+    let why = if servers.is_empty() {
+        "it covers no server; take it later, or change `of=`"
+    } else {
+        "no server reports these parts; use `exec=\"COMMAND\"` or `parts=output`, or print the state with `call`"
+    };
+    Some(Gap::new(GapKind::NoEvidence, Impact::Undecided, format!("the snapshot captures nothing, because {why}")))
+}
+
+/// Returns a gap if no node has printed anything for a snapshot.
+fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Option<Gap>, RunError> {
+    let mut impact = Impact::Undecided;
+    for &node in nodes {
+        let has_responded = !experiment.cluster.is_handling_line(node);
+        let Some(output) = experiment.cluster.console_output(node)? else { continue };
+        if !output.response().is_empty() {
+            return Ok(None);
+        }
+        // No output can be the right response, for example if a store is empty.
+        if output.has_had_input() && has_responded {
+            impact = Impact::Warning;
+        }
+    }
+    let message = "the snapshot captures no output; type a command that prints the state, and `wait` for its response";
+    Ok(Some(Gap::new(GapKind::NoEvidence, impact, message)))
+}
+
+/// A part of a server's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SnapshotPart {
+    /// The blockchain.
+    Chain,
+    /// The blockchain with the nonce, previous hash and hash of each block.
+    Hashes,
+    /// The store.
+    Store,
+    /// What the program has printed since the last typed line.
+    Output,
+}
+
+impl SnapshotPart {
+    /// All parts, in the order in which a snapshot shows them.
+    const EVERY: [Self; 4] = [Self::Chain, Self::Hashes, Self::Store, Self::Output];
+
+    /// Returns the name of the part in scripts.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Chain => "chain",
+            Self::Hashes => "hashes",
+            Self::Store => "store",
+            Self::Output => "output",
+        }
+    }
+}
+
+/// Returns a snapshot of these parts of these servers. Reports a finding if a blockchain is broken.
+///
+/// # Errors
+/// If a server broke the protocol, or died.
+fn snapshot_of(
+    experiment: &mut Experiment,
+    servers: &[NodeName],
+    parts: impl IntoIterator<Item = SnapshotPart>,
+) -> Result<SnapshotText, RunError> {
+    let mut text = SnapshotText::new(experiment);
+    for part in parts {
+        match part {
+            SnapshotPart::Chain | SnapshotPart::Hashes => {
+                let chains = inspect_all(experiment, servers, SimulatedCluster::inspect_chain)?;
+                let has_hashes = part == SnapshotPart::Hashes;
+                let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
+                let without: Vec<_> = without.map(|(server, _)| *server).collect();
+                if !without.is_empty() {
+                    experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
+                }
+                let line = if has_hashes { block_with_hashes } else { block_in_words };
+                let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
+                for (servers, chain) in text.add(SnapshotPart::Chain, "block", chains, blocks) {
+                    // These servers all have this chain, so one finding is enough.
+                    experiment.verify_chain(servers[0], &chain)?;
+                }
+            }
+            SnapshotPart::Store => {
+                let stores = inspect_all(experiment, servers, store_entries)?;
+                text.add(part, "key", stores, keys_in_words);
+            }
+            SnapshotPart::Output => {
+                let outputs = servers.iter().map(|server| Ok((*server, output_lines(experiment, *server)?)));
+                text.add(part, "line", outputs.collect::<Result<_, RunError>>()?, Vec::clone);
+                let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
+                text.absent.extend(dead.map(|server| (*server, "dead")));
+            }
+        }
+    }
+    Ok(text)
+}
+
+/// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
+fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected<Vec<String>>, RunError> {
+    let Some(output) = experiment.cluster.console_output(node)? else { return Ok(Inspected::NotShown) };
+    output.note_check();
+    let output = output.all();
+    if output.is_truncated {
+        let message = experiment.render(format_args!(
+            "{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot; print less"
+        ));
+        experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
+        return Ok(Inspected::NotShown);
+    }
+    Ok(Inspected::Shown(output.text.trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
+}
+
+fn block_with_hashes(block: &BlockRecord) -> String {
+    let previous = block.previous.as_ref().map_or_else(|| "None".to_owned(), ToString::to_string);
+    format!("{} nonce={} previous={previous} hash={}", block_in_words(block), block.nonce, block.hash)
+}
+
+fn keys_in_words(store: &StoreEntries) -> Vec<String> {
+    store.iter().map(|(key, value)| format!("{key}: {}", value.canonical())).collect()
+}
+
+/// A snapshot that is being written.
+#[derive(Debug, Default)]
+struct SnapshotText {
+    services: NamedServices,
+    lines: Vec<String>,
+    /// Whether a server has shown its store or its chain, even an empty one.
+    has_state: bool,
+    /// Servers whose state cannot be read, with the reason.
+    absent: BTreeMap<NodeName, &'static str>,
+}
+
+impl SnapshotText {
+    fn new(experiment: &Experiment) -> Self {
+        Self { services: experiment.settings.services.clone(), ..Self::default() }
+    }
+
+    /// Adds a part of each server's state. A line describes one `unit`, such as a key. Returns the states that could be
+    /// read, each with the servers that hold it.
+    fn add<T: PartialEq>(
+        &mut self,
+        part: SnapshotPart,
+        unit: &str,
+        inspected: Vec<(NodeName, Inspected<T>)>,
+        in_words: impl Fn(&T) -> Vec<String>,
+    ) -> Vec<(Vec<NodeName>, T)> {
+        let mut shown = Vec::new();
+        for (servers, held) in group_equal(inspected) {
+            let names = self.services.describe(|| names(&servers));
+            match held {
+                Inspected::Shown(held) => {
+                    self.has_state |= part != SnapshotPart::Output;
+                    let lines = in_words(&held);
+                    let what = match lines.len() {
+                        0 => format!("empty {}", part.word()),
+                        count => format!("{} of {}", part.word(), counted(count as u64, unit)),
+                    };
+                    self.lines.push(format!("{names}: {what}"));
+                    self.lines
+                        .extend(lines.into_iter().map(|line| if line.is_empty() { line } else { format!("  {line}") }));
+                    shown.push((servers, held));
+                }
+                Inspected::NotShown => self.lines.push(format!("{names}: no {} is shown", part.word())),
+                Inspected::Paused => self.absent.extend(servers.into_iter().map(|server| (server, "paused"))),
+                Inspected::Dead => self.absent.extend(servers.into_iter().map(|server| (server, "dead"))),
+            }
+        }
+        shown
+    }
+
+    /// Returns the whole text. Line breaks in keys and values of a user's own program are escaped, because they could
+    /// forge lines.
+    fn into_text(mut self) -> String {
+        let absent = group_equal(self.absent.into_iter().collect());
+        for (servers, why) in absent {
+            self.lines.push(format!("{}: {why}", self.services.describe(|| names(&servers))));
+        }
+        self.lines.iter().map(|line| format!("{}\n", printed::on_one_line(line))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use splitbrain_core::store::Value;
+
+    use super::*;
+
+    const fn s(number: u32) -> NodeName {
+        NodeName::server(number)
+    }
+
+    #[test]
+    fn servers_that_hold_the_same_are_said_once_and_the_absent_last() {
+        let store = |value: &str| Inspected::Shown(vec![("a b".to_owned(), Value::text(value))]);
+        let stores = vec![
+            (s(1), Inspected::Dead),
+            (s(2), store("x\u{85}y")),
+            (s(3), Inspected::Paused),
+            (s(4), store("1")),
+            (s(5), store("x\u{85}y")),
+            (s(6), Inspected::NotShown),
+            (s(7), Inspected::Shown(Vec::new())),
+            (s(8), Inspected::Dead),
+        ];
+        let mut text = SnapshotText::default();
+        text.add(SnapshotPart::Store, "key", stores, keys_in_words);
+        let chains = vec![(s(1), Inspected::Dead), (s(2), Inspected::Shown(Vec::new()))];
+        text.add(SnapshotPart::Chain, "block", chains, |blocks: &Vec<String>| blocks.clone());
+        let expected = "s2, s5: store of 1 key\n  a b: \"x\\u{85}y\"\ns4: store of 1 key\n  a b: 1\n\
+                        s6: no store is shown\ns7: empty store\ns2: empty chain\ns1, s8: dead\ns3: paused\n";
+        assert_eq!(text.into_text(), expected);
+    }
+}

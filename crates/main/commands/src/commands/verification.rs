@@ -1,0 +1,341 @@
+//! `verify`: checks the run so far, by the answers of clients and the state of servers.
+//!
+//! To add a check, add a row to [`CHECKS`], and a function that checks the run to one of the files beside this one.
+
+mod all;
+mod answers;
+mod availability;
+mod chains;
+mod durability;
+mod events;
+mod negation;
+mod recovery;
+
+use splitbrain_checker::consistency::{Guarantee, verdict_word};
+use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
+use splitbrain_core::base::Verdict;
+use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, Settings, UndecidedCause};
+use splitbrain_orchestrator::{RunError, ServerProgram};
+
+/// A property that a run must have.
+#[derive(Clone, Copy, Debug)]
+pub struct RunCheck {
+    name: &'static str,
+    summary: &'static str,
+    /// Whether servers with this program promise the property. `verify all` leaves out properties that are not
+    /// promised.
+    is_promised: fn(&ServerProgram) -> bool,
+    /// Whether damaged disks can be the cause of a violation.
+    needs_disks: bool,
+    judge: fn(&mut Experiment, &Evidence) -> Result<Judgment, RunError>,
+}
+
+/// The result of the check of a property.
+type Judgment = CheckOutcome<PropertyViolation>;
+
+/// The evidence that a property is violated.
+struct PropertyViolation {
+    text: String,
+    /// The violations that the text describes, as far as they name calls.
+    problems: Vec<Problem>,
+    /// The kind of the violation, if the check tells kinds apart.
+    kind: Option<FailureKind>,
+    /// Whether the violation was complete before any disk was damaged.
+    precedes_damage: bool,
+}
+
+impl PropertyViolation {
+    fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), problems: Vec::new(), kind: None, precedes_damage: false }
+    }
+
+    /// Returns a violation of one line. `kind` makes its kind from that line.
+    fn of_kind(text: String, kind: impl FnOnce(String) -> FailureKind) -> Self {
+        Self { kind: Some(kind(first_line(&text))), ..Self::new(text) }
+    }
+
+    fn of_problem(problem: Problem) -> Self {
+        let text = problem.text.clone();
+        Self { problems: vec![problem], ..Self::new(text) }
+    }
+}
+
+impl From<PropertyViolation> for Judgment {
+    fn from(violation: PropertyViolation) -> Self {
+        Self::Violated(violation)
+    }
+}
+
+fn first_line(text: &str) -> String {
+    text.lines().next().unwrap_or_default().to_owned()
+}
+
+fn by_consensus(program: &ServerProgram) -> bool {
+    program.consistency() == Consistency::Consensus
+}
+
+/// All checks. Those that let time pass are the last, so that the others check the run as the script has left it.
+const CHECKS: [RunCheck; 10] = [
+    RunCheck {
+        name: "linearizable",
+        summary: "each operation appears to take effect atomically between its invocation and its completion",
+        is_promised: by_consensus,
+        needs_disks: true,
+        judge: |experiment, evidence| Ok(answers::judge_history(experiment, evidence, Guarantee::Linearizable)),
+    },
+    RunCheck {
+        name: "sequential",
+        summary: "operations appear to take effect in one total order that preserves each client's own order",
+        // This is not promised by itself: servers with consensus promise `linearizable`, which implies it.
+        is_promised: |_| false,
+        needs_disks: true,
+        judge: |experiment, evidence| Ok(answers::judge_history(experiment, evidence, Guarantee::Sequential)),
+    },
+    RunCheck {
+        name: "sessions",
+        summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
+        is_promised: |program| !by_consensus(program),
+        needs_disks: true,
+        judge: answers::judge_clients,
+    },
+    RunCheck {
+        name: "leaders",
+        summary: "no two servers were leader in the same term",
+        is_promised: |program| by_consensus(program) && events::has_exclusive_terms(program),
+        needs_disks: true,
+        judge: events::judge_leaders,
+    },
+    RunCheck {
+        name: MESSAGES,
+        summary: "no message was delivered without being sent, and each sent message is accounted for as delivered, \
+                  dropped or still pending",
+        is_promised: |_| true,
+        needs_disks: false,
+        judge: events::judge_messages,
+    },
+    RunCheck {
+        name: "durable",
+        summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
+        is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
+        needs_disks: true,
+        judge: durability::judge_disks,
+    },
+    RunCheck {
+        name: "chains",
+        summary: "each block contains the previous block's hash and a valid proof of work; under a consensus protocol, \
+                  no two servers have different blocks at the same position",
+        is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
+        needs_disks: true,
+        judge: chains::judge_chains,
+    },
+    RunCheck {
+        name: "available",
+        summary: "each client that can reach a healthy majority can complete a new write and a new read; a majority is \
+                  healthy if its servers are running and connected, and neither they nor the links between them have \
+                  injected faults",
+        // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
+        // message does.
+        is_promised: |_| false,
+        needs_disks: true,
+        judge: availability::judge_availability,
+    },
+    RunCheck {
+        name: recovery::CONVERGED,
+        summary: "after `stabilize`, connected servers have the same state; under the gossip protocol, they must also \
+                  hold the newest value of each key",
+        is_promised: |_| true,
+        needs_disks: true,
+        judge: recovery::judge_convergence,
+    },
+    RunCheck {
+        name: recovery::PROGRESS,
+        summary: "once all faults are cleared and all servers run, each client completes a new write and a new read",
+        is_promised: by_consensus,
+        needs_disks: true,
+        judge: recovery::judge_progress,
+    },
+];
+
+/// The name of the only check that is about the network, and says nothing about the servers.
+const MESSAGES: &str = "messages";
+
+/// The name of all checks that servers promise to pass.
+const ALL: &str = "all";
+
+/// Why nothing can be checked in a run without evidence.
+const NO_HISTORY: &str = "no history was recorded, because the script did not contain `verify` when the run started";
+
+arguments! {
+    /// `verify CHECK`
+    pub struct Verify { check: WantedChecks }
+}
+
+/// The checks that a `verify` command selects.
+#[derive(Clone, Copy, Debug)]
+pub enum WantedChecks {
+    One(&'static RunCheck),
+    /// All properties that the servers promise.
+    All,
+}
+
+impl Choices for WantedChecks {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        let all = Choice::word(ALL, Self::All);
+        CHECKS.iter().map(|check| Choice::word(check.name, Self::One(check))).chain([all]).collect()
+    }
+}
+
+impl Command for Verify {
+    fn info() -> CommandInfo {
+        let all = (ALL, "checks every property that the protocol guarantees, except `available`, in the order above");
+        CommandInfo {
+            name: "verify",
+            phase: Phase::TakesTime,
+            summary: "Check a property of the run so far. If it is violated, fail the run (exit code 1) and show \
+                      evidence.",
+            details: "The command prints what was checked and which faults occurred during the run. If there was \
+                      nothing to check, the run neither passes nor fails: it is undecided (exit code 5). `verify \
+                      available` leaves all current faults active. Some faults can make even a correct implementation \
+                      fail the `available` check, so `verify all` omits that check. `verify converged` first runs \
+                      `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
+                      network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
+                      servers. In the `available` and `progress` checks, each client writes and then reads a key of \
+                      its own (`verify/C` for client C). Both operations must complete within 20 election timeouts. To \
+                      assert that a property is violated, write `! verify CHECK`.",
+            glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
+            example: "verify linearizable",
+            scripts: &[
+                "verify/each-check-by-its-name",
+                "verify/consensus-is-linearizable-while-a-leader-crashes",
+                "verify/a-majority-goes-on-without-a-leader-that-hears-nobody",
+                "verify/gossip-keeps-its-promises-across-a-partition",
+            ],
+            is_check: true,
+            can_be_negated: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
+        let Some(evidence) = experiment.evidence.clone() else {
+            return conclude(experiment, "verify", Judgment::inconclusive(NO_HISTORY));
+        };
+        match self.check {
+            WantedChecks::One(check) => verify_one(experiment, &evidence, check),
+            WantedChecks::All => all::verify_all(experiment, &evidence),
+        }
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_evidence = true;
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+    }
+}
+
+/// Returns the checks of `verify all`.
+fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
+    let Settings { server_program, promises, .. } = &experiment.settings;
+    let is_promised =
+        |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(server_program));
+    CHECKS.iter().filter(is_promised).collect()
+}
+
+fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {
+    let judgment = match check.judge(experiment, evidence)? {
+        Judgment::Held(examined) => {
+            let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
+            if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
+                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
+                experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+            }
+            if check.name == recovery::CONVERGED && !examined.is_sufficient() {
+                let message = "`verify converged` compared no two servers; heal the network and restart servers first";
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            }
+            let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
+            Judgment::Held(examined).described_as(description)
+        }
+        // The script has asked for this very check, so it cannot pass without it.
+        Judgment::NotApplicable(reason) => Judgment::no_evidence(reason),
+        other @ (Judgment::Violated(_) | Judgment::Undecided(_)) => other,
+    };
+    conclude(experiment, check.name, judgment)
+}
+
+impl RunCheck {
+    /// Executes the check. A violation becomes undecided if the script has damaged disks, and these can be its cause.
+    fn judge(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+        experiment.has_triggered_fault = false;
+        let judgment = (self.judge)(experiment, evidence)?;
+        match &judgment {
+            Judgment::Held(_) => {
+                experiment.reports.passed_checks.insert(self.name);
+            }
+            Judgment::Violated(violation) => {
+                if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {
+                    let (first, rest) = violation.text.split_once('\n').unwrap_or((&violation.text, ""));
+                    let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
+                    return Ok(Judgment::inconclusive(text.trim_end()));
+                }
+            }
+            Judgment::Undecided(_) | Judgment::NotApplicable(_) => {}
+        }
+        Ok(judgment)
+    }
+}
+
+/// Returns the message of a violation. A `reason` that lists its problems begins with a line that counts what was
+/// checked.
+fn violation_in_words(name: &str, reason: &str, problems: &[Problem]) -> String {
+    let is_list = problems.first().is_some_and(|problem| problem.text != reason);
+    let text = match reason.split_once('\n') {
+        Some((checked, list)) if is_list => format!("the `{name}` check found a violation ({checked})\n{list}"),
+        Some(_) | None => format!("the `{name}` check found a violation: {reason}"),
+    };
+    text.replace('\n', "\n  ")
+}
+
+/// Returns the line that states the verdict of a check. Transcripts contain it.
+fn verdict_line(name: &str, verdict: Verdict, text: &str) -> String {
+    format!("{name}: {}: {}", verdict_word(verdict), text.replace('\n', "\n  "))
+}
+
+/// Returns the cause of an undecided check as the transcript shows it.
+fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
+    let remedy = if cause.kind == GapKind::NoEvidence {
+        "put the check after operations that succeed, on servers to which it applies"
+    } else {
+        REMEDIES
+    };
+    UndecidedCause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).in_transcript(remedy)
+}
+
+/// Puts the result of a check into words, prints it if the check held, and passes it on.
+fn conclude(experiment: &mut Experiment, name: &str, judgment: Judgment) -> Result<(), RunError> {
+    let outcome = match judgment {
+        Judgment::Held(examined) => {
+            experiment.print(&verdict_line(name, Verdict::Passed, examined.description()))?;
+            CheckOutcome::Held(examined)
+        }
+        Judgment::Violated(PropertyViolation { text, problems, kind, .. }) => {
+            let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
+            let text = violation_in_words(name, &text, &problems);
+            CheckOutcome::Violated(CheckViolation::Property { kind, text, frozen: name.to_owned(), problems })
+        }
+        Judgment::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
+        Judgment::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),
+    };
+    experiment.conclude(name, outcome)
+}

@@ -1,0 +1,119 @@
+//! `verify all`: checks every property that the servers promise.
+//!
+//! A check that has nothing to examine is skipped, and named in the outcome of the run. A check that has seen a
+//! violation is never skipped: it fails, or it is a gap.
+
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::wording::RunWarning;
+
+use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
+use crate::commands::verification::{
+    ALL, Judgment, MESSAGES, RunCheck, cause_in_transcript, conclude, promised_checks, verdict_line,
+};
+use crate::state::{CheckOutcome, Evidence, Experiment, UndecidedCause};
+use splitbrain_orchestrator::RunError;
+
+/// The results of the checks of one `verify all`.
+#[derive(Default)]
+struct Results {
+    held: Vec<&'static str>,
+    has_evidence_about_servers: bool,
+    /// Whether a check has failed, or is undecided.
+    has_problem: bool,
+    skipped: Vec<&'static str>,
+}
+
+pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
+    let program = experiment.settings.server_program.clone();
+    let promises = &experiment.settings.promises;
+    let checks = promised_checks(experiment);
+    // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
+    let wants_servers_checked = promises.get(MESSAGES) != Some(&true) && checks.len() > 1;
+    // This is noted before `progress` adds operations of its own.
+    let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
+
+    let results = run_checks(experiment, evidence, &checks)?;
+    let has_only_checked_network = wants_servers_checked && !results.has_evidence_about_servers;
+    if results.has_problem {
+        // Each problem has been reported.
+    } else if results.held.is_empty() {
+        conclude(experiment, ALL, Judgment::no_evidence("nothing happened that could be checked"))?;
+    } else if has_only_checked_network && has_only_failures(evidence) {
+        conclude(experiment, ALL, Judgment::no_evidence("no operation succeeded, so only the network was checked"))?;
+    } else {
+        let count = counted(results.held.len() as u64, "check");
+        let summary = format!("{count}; the run had {}", evidence.notes().exercised());
+        experiment.print(&verdict_line(ALL, Verdict::Passed, &summary))?;
+        if had_no_success {
+            warn_of_skipped(experiment, "no operation in the script succeeded, so", &results.skipped)?;
+        } else if has_only_checked_network {
+            warn_of_skipped(experiment, "only the network was checked, because", &results.skipped)?;
+        }
+    }
+    if program.has_unknown_agreement() {
+        experiment.warn(&RunWarning::AgreementUnknown)?;
+    }
+    Ok(())
+}
+
+fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCheck]) -> Result<Results, RunError> {
+    let mut results = Results::default();
+    // `progress` clears the faults that may have kept the servers apart, and compares the servers again.
+    let compares_again = checks.iter().any(|check| check.name == PROGRESS);
+    let mut excused_divergence = None;
+    for check in checks {
+        let judgment = match check.judge(experiment, evidence)? {
+            Judgment::Undecided(cause) if cause.kind == GapKind::NoEvidence => Judgment::NotApplicable(cause.text),
+            Judgment::Undecided(cause) if check.name == CONVERGED && compares_again && !experiment.has_lost_disks() => {
+                excused_divergence = Some(cause);
+                continue;
+            }
+            other => other,
+        };
+        match &judgment {
+            Judgment::Held(examined) => {
+                results.held.push(check.name);
+                results.has_evidence_about_servers |= examined.is_sufficient();
+            }
+            Judgment::Violated(_) | Judgment::Undecided(_) => results.has_problem = true,
+            Judgment::NotApplicable(reason) => {
+                results.skipped.push(check.name);
+                experiment.reports.checks.note_omission(check.name, reason);
+            }
+        }
+        conclude(experiment, check.name, judgment)?;
+    }
+    if let Some(cause) = excused_divergence {
+        if results.held.contains(&PROGRESS) {
+            warn_of_late_convergence(experiment, cause)?;
+        } else {
+            results.has_problem = true;
+            experiment.conclude(CONVERGED, CheckOutcome::Undecided(cause_in_transcript(CONVERGED, &cause)))?;
+        }
+    }
+    Ok(results)
+}
+
+/// Reports that the servers differed while a fault was active, although they converged once it was cleared.
+fn warn_of_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) -> Result<(), RunError> {
+    let message = format!("{CONVERGED}: {}; they converged once `{PROGRESS}` had cleared the faults", cause.text);
+    experiment.report_gap(Gap::warning(cause.kind, message))?;
+    experiment.conclude(CONVERGED, CheckOutcome::NotApplicable(cause.text))
+}
+
+/// Warns of skipped checks. This is no event, so that the transcripts of such scripts stay as they are.
+fn warn_of_skipped(experiment: &mut Experiment, introduction: &str, skipped: &[&str]) -> Result<(), RunError> {
+    if skipped.is_empty() {
+        return Ok(());
+    }
+    let names: Vec<_> = skipped.iter().map(|name| format!("`{name}`")).collect();
+    let message = format!("{ALL}: {introduction} `verify` skipped {}", names.join(", "));
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+}
+
+/// Returns whether clients have invoked operations, and none of them has shown anything about a key.
+fn has_only_failures(evidence: &Evidence) -> bool {
+    let operations = evidence.operations();
+    !operations.is_empty() && operations.iter().all(|call| call.succeeded().is_none() && !call.is_mismatch())
+}

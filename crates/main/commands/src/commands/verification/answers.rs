@@ -1,0 +1,91 @@
+//! Checks whether the answers that clients got are possible.
+
+use splitbrain_checker::consistency::{
+    Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions,
+};
+use splitbrain_checker::history::{Call, CallOutcome};
+use splitbrain_core::base::Verdict;
+
+use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::state::{Evidence, Experiment};
+use splitbrain_orchestrator::RunError;
+
+/// Checks whether the answers of clients satisfy `guarantee`.
+pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> Judgment {
+    experiment.reports.has_judged_answers = true;
+    let operations = evidence.operations();
+    if operations.is_empty() {
+        return Judgment::no_evidence("no client has invoked an operation");
+    }
+    // A refused compare-and-set shows that the key held another value.
+    let results = operations.iter().filter(|call| call.succeeded().is_some() || call.is_mismatch()).count();
+    if results == 0 {
+        return Judgment::no_evidence("no operation succeeded");
+    }
+    // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
+    // limit.
+    let must_end = || experiment.cluster.must_end();
+    let question = Question { guarantee, ..Question::default() };
+    let check = |calls: &[Call]| {
+        judge(calls, &question, &Budget::until(&must_end)).expect("all of these are operations on keys")
+    };
+    let HistoryVerdict { verdict, mut text, mut problems } = check(&operations);
+    if experiment.settings.has_own_machine() {
+        for problem in &mut problems {
+            offer_drawing(&mut problem.text);
+        }
+        offer_drawing(&mut text);
+    }
+    match verdict {
+        Verdict::Passed => Judgment::held_for(results, "response").described_as(text),
+        Verdict::Failed => {
+            let precedes_damage = fails_before_damage(experiment, &operations, check);
+            PropertyViolation { text, problems, kind: None, precedes_damage }.into()
+        }
+        _ => Judgment::inconclusive(text),
+    }
+}
+
+/// Returns whether the script has damaged disks, and the history had already failed `check` before that.
+fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&[Call]) -> HistoryVerdict) -> bool {
+    if !experiment.has_lost_disks() {
+        return false;
+    }
+    let end = experiment.disks_intact_at.number;
+    let mut earlier: Vec<_> = calls.iter().filter(|call| call.begun.number <= end).cloned().collect();
+    for call in &mut earlier {
+        if call.ended.is_some_and(|ended| ended.number > end) {
+            call.ended = None;
+            call.outcome = CallOutcome::Unknown;
+        }
+    }
+    check(&earlier).verdict == Verdict::Failed
+}
+
+/// Replaces the offer of `master show`, which would run the script on other servers.
+fn offer_drawing(text: &mut String) {
+    let replaced = |line: &str| match line.split_once(&format!("{WHY_LABEL}: {SHOW_ANY_SCRIPT}")) {
+        Some((margin, _)) if margin.trim().is_empty() => format!("{margin}{WHY_LABEL}: `.drawing().why()`"),
+        Some(_) | None => line.to_owned(),
+    };
+    *text = text.lines().map(replaced).collect::<Vec<_>>().join("\n");
+}
+
+pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+    experiment.reports.has_judged_answers = true;
+    let operations = evidence.operations();
+    let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
+    Ok(match verdict {
+        Verdict::Passed => {
+            let responses = operations.iter().filter(|call| call.succeeded().is_some()).count();
+            Judgment::held_for(responses, "response").described_as(text)
+        }
+        Verdict::Failed => {
+            let kind = problems.first().and_then(|problem| problem.kind.clone());
+            let precedes_damage = fails_before_damage(experiment, &operations, judge_sessions);
+            PropertyViolation { text, problems, kind, precedes_damage }.into()
+        }
+        // This check has no limit, so it is undecided only if no response could be checked.
+        _ => Judgment::no_evidence(text),
+    })
+}

@@ -1,0 +1,53 @@
+//! Checks the blockchains of servers: whether their blocks are linked and mined correctly, and under consensus whether
+//! they are equal.
+
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::ledger::chain::verify;
+use splitbrain_protocols::Consistency;
+
+use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::inspection::{Inspected, inspect_all};
+use crate::state::{Evidence, Experiment};
+use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+
+/// Returns a block as `printBlockchain` shows it, with a label for its height.
+fn labelled(block: &BlockRecord) -> String {
+    format!("block {block}").replacen(&format!("{} ", block.height), &format!("{}: ", block.height), 1)
+}
+
+pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<Judgment, RunError> {
+    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
+    let inspected = inspect_all(experiment, &servers, SimulatedCluster::inspect_chain)?;
+    let shown = |(server, chain)| if let Inspected::Shown(blocks) = chain { Some((server, blocks)) } else { None };
+    let chains: Vec<(NodeName, Vec<BlockRecord>)> = inspected.into_iter().filter_map(shown).collect();
+    for (server, blocks) in &chains {
+        if let Err(violation) = verify(blocks) {
+            return Ok(PropertyViolation::new(format!(
+                "the blockchain of {} is broken: {violation}",
+                server.in_words()
+            ))
+            .into());
+        }
+    }
+    let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());
+    let Some((longest, blocks)) = longest.filter(|(_, blocks)| !blocks.is_empty()) else {
+        return Ok(Judgment::no_evidence("no server has a block"));
+    };
+    // Under consensus every chain must be the beginning of the longest one. Under gossip each server has a chain of its
+    // own.
+    if experiment.consistency() == Consistency::Consensus {
+        for (server, others) in &chains {
+            if let Some((one, other)) = blocks.iter().zip(others).find(|(one, other)| one != other) {
+                return Ok(PropertyViolation::new(format!(
+                    "{longest} and {server} have different blocks\n{longest} has {}\n{server} has {}",
+                    labelled(one),
+                    labelled(other)
+                ))
+                .into());
+            }
+        }
+    }
+    let (count, servers) = (counted(blocks.len() as u64, "block"), counted(chains.len() as u64, "server"));
+    Ok(Judgment::held_for(blocks.len(), "block").described_as(format!("up to {count} on {servers}")))
+}

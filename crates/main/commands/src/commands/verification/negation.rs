@@ -1,0 +1,94 @@
+//! `! verify`: a check that must find a violation.
+//!
+//! Only a violation that would fail the run passes. The violation is no finding, so no report shows it as a failure.
+//! Anything else that goes wrong during the check, such as the exit of a server, fails the run as usual.
+
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::gap::GapKind;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_protocols::Consistency;
+
+use crate::command::Statement;
+use crate::commands::verification::{
+    ALL, Judgment, NO_HISTORY, Verify, WantedChecks, conclude, first_line, promised_checks, verdict_line,
+};
+use crate::state::{CheckOutcome, Experiment, UndecidedCause};
+use splitbrain_orchestrator::RunError;
+
+/// The results of the checks of one `! verify`.
+#[derive(Default)]
+struct Results {
+    /// The first line of each violation.
+    violations: Vec<String>,
+    /// The first check that could not rule out a violation.
+    inconclusive: Option<(&'static str, UndecidedCause)>,
+    /// The verdicts of the checks that held.
+    held: Vec<String>,
+    has_evidence_about_servers: bool,
+    /// Why the last check without evidence had none.
+    lack_of_evidence: String,
+}
+
+impl Verify {
+    /// Executes the check as the command after `!`. `statement` is that command.
+    pub fn expect_violation(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let Some(evidence) = experiment.evidence.clone() else {
+            return conclude(experiment, "verify", Judgment::inconclusive(NO_HISTORY));
+        };
+        let checks = match self.check {
+            WantedChecks::One(check) => vec![check],
+            WantedChecks::All => promised_checks(experiment),
+        };
+        let mut results = Results::default();
+        for check in checks {
+            let had_judged_answers = experiment.reports.has_judged_answers;
+            let judgment = check.judge(experiment, &evidence)?;
+            // A violation of what servers never promised must not turn off the automatic check of what they do promise.
+            if experiment.consistency() == Consistency::Eventual && check.name != "sessions" {
+                experiment.reports.has_judged_answers = had_judged_answers;
+            }
+            if matches!(judgment, Judgment::Violated(_)) {
+                // The wording of the evidence is not frozen, so the transcript has only the name.
+                experiment.transcribe(&format!("{}: violated, as expected", check.name))?;
+            }
+            results.add(check.name, judgment);
+        }
+        if !results.violations.is_empty() {
+            let count = results.violations.len();
+            let description = format!("{}: {}", counted(count as u64, "violation"), results.violations.join("; "));
+            return experiment.conclude("!", CheckOutcome::held_for(count, "violation").described_as(description));
+        }
+        if let Some((name, cause)) = results.inconclusive {
+            return conclude(experiment, name, Judgment::Undecided(cause));
+        }
+        match self.check {
+            WantedChecks::One(check) if results.held.is_empty() => {
+                conclude(experiment, check.name, Judgment::no_evidence(results.lack_of_evidence))
+            }
+            WantedChecks::All if !results.has_evidence_about_servers => {
+                conclude(experiment, ALL, Judgment::no_evidence("nothing happened that could be checked"))
+            }
+            WantedChecks::One(_) | WantedChecks::All => {
+                experiment.conclude("!", CommandFailure::DidNotFail(statement.canonical(), results.held).into())
+            }
+        }
+    }
+}
+
+impl Results {
+    fn add(&mut self, name: &'static str, judgment: Judgment) {
+        match judgment {
+            Judgment::Violated(violation) => self.violations.push(format!("{name}: {}", first_line(&violation.text))),
+            Judgment::Held(examined) => {
+                self.held.push(verdict_line(name, Verdict::Passed, examined.description()));
+                self.has_evidence_about_servers |= examined.is_sufficient();
+            }
+            Judgment::Undecided(cause) if cause.kind != GapKind::NoEvidence => {
+                self.inconclusive.get_or_insert((name, cause));
+            }
+            Judgment::Undecided(UndecidedCause { text, .. }) | Judgment::NotApplicable(text) => {
+                self.lack_of_evidence = text;
+            }
+        }
+    }
+}

@@ -1,0 +1,468 @@
+//! `workload` with `require`, and `call`: requests of clients that the master itself runs.
+
+mod access;
+mod final_requests;
+mod verdict;
+
+pub use verdict::judge_so_far;
+
+use serde_json::Value as Json;
+use splitbrain_checker::history::{Call, CallOutcome, Moment};
+use splitbrain_checker::workload::{
+    ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, WorkloadKind, WorkloadOptions, number_above,
+    workload_of_request,
+};
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::trace::WorkloadTag;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, Servers, arguments,
+};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::commands::workloads::access::{addressed_servers, has_lost_access};
+use crate::commands::workloads::final_requests::run_to_end;
+use crate::commands::workloads::verdict::judge_workload;
+use crate::execution::advance_or_idle;
+use crate::roles::{resolve_roles, resolve_targets};
+use crate::state::{CheckOutcome, Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
+use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+
+/// The duration of a workload, unless the script sets another.
+const TIME: Span = Span::seconds(10);
+/// The number of requests per second, in thousandths, unless the script sets another.
+const RATE: u64 = 5_000;
+
+arguments! {
+    /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
+    pub struct BeginWorkload {
+        name: WorkloadKindChoice,
+        rate: Option<Decimal> => key_and_name("rate", "RATE"),
+        time: Option<Duration> => key_and_name("time", "TIME"),
+        clients: Option<Count> => key_and_name("clients", "CLIENTS"),
+        topology: Option<TopologyChoice> => key_and_name("topology", "TOPOLOGY"),
+        model: Option<ConsistencyModelChoice> => key_and_name("model", "MODEL"),
+        keys: Option<Count> => key_and_name("keys", "KEYS"),
+        length: Option<Count> => key_and_name("length", "LENGTH"),
+        writes: Option<Count> => key_and_name("writes", "WRITES"),
+        at: Option<AdapterPlace> => key_and_name("at", "PLACE"),
+        servers: Option<Servers> => key_and_name("servers", "SERVERS"),
+    }
+}
+
+/// The nodes at which the adapters of a workload run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdapterPlace {
+    Servers,
+    Clients,
+}
+
+impl Choices for AdapterPlace {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("servers", Self::Servers), Choice::word("clients", Self::Clients)]
+    }
+}
+
+/// The words for a [`WorkloadKind`].
+pub struct WorkloadKindChoice;
+
+impl Choices for WorkloadKindChoice {
+    type Chosen = &'static WorkloadKind;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        WORKLOADS.iter().map(|kind| Choice::word(kind.name, kind)).collect()
+    }
+}
+
+/// The words for a [`Topology`].
+pub struct TopologyChoice;
+
+impl Choices for TopologyChoice {
+    type Chosen = Topology;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        Topology::ALL.iter().map(|(name, topology)| Choice::word(name, *topology)).collect()
+    }
+}
+
+/// The words for a [`ConsistencyModel`].
+pub struct ConsistencyModelChoice;
+
+impl Choices for ConsistencyModelChoice {
+    type Chosen = ConsistencyModel;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        ConsistencyModel::ALL.into_iter().map(|model| Choice::word(model.name, model)).collect()
+    }
+}
+
+impl Command for BeginWorkload {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "workload",
+            phase: Phase::TakesTime,
+            summary: "Start a workload that runs during the next commands, and check its results.",
+            details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
+                      faults and other commands run concurrently with the requests. RATE is the number of requests per \
+                      second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
+                      clients (one per server by default). If the script ends or reaches a `require` command before \
+                      TIME has passed, the script waits for the workload to finish. Some workloads check the servers' \
+                      final state. Their clients wait ten more seconds for the servers to settle, and then read that \
+                      state. Then the verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast \
+                      workload sends to the servers. MODEL is the consistency model that transactions must satisfy \
+                      (strict-serializable by default). The transaction workloads and the kafka workload use KEYS keys \
+                      at a time. Once a key has been written WRITES times, they replace it with a new key. A \
+                      transaction has at most LENGTH micro-operations. If the `run` line has an `adapter`, PLACE says where the \
+                      adapters run: at their servers (by default), or at the client nodes, where network faults can \
+                      separate them from their servers. With SERVERS, such as a named service, only those servers get \
+                      requests.",
+            glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
+            example: "workload lin-kv rate=10 time=20s",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        // What joined clients write is no invention of the servers.
+        settings.wants_evidence |= !settings.clients.is_empty();
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        // Only one workload runs at a time.
+        finish_workload(experiment)?;
+        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
+        let targets = self.servers.as_deref().map(resolve).transpose()?;
+        let NodeNeeds { requests, client_adapters: at_clients, .. } = self.facts().needs;
+        let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
+        let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
+        // If only client nodes have an adapter, it is meant for all servers.
+        let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
+        let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
+        let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
+        if let Some(&server) = targets.iter().flatten().find(|target| !servers.contains(target)) {
+            return report_unreachable(experiment, server);
+        }
+        if let Some(failure) = obstacle(&experiment.cluster, &servers) {
+            return experiment.report_finding(&failure);
+        }
+        let has_adapters = at_clients || servers.iter().any(has_adapter);
+        // The commands `read` and `write` cannot express compare-and-set.
+        let has_cas =
+            at_clients || !servers.iter().any(|server| matches!(access_of(server), Some(Access::Commands(_))));
+        // The clients of another service have that service's adapter.
+        let fits = |client: &NodeName| {
+            targets.is_none() || is_for_all || servers.iter().any(|server| access_of(server) == access_of(client))
+        };
+        let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter).filter(fits);
+        let client_nodes: Vec<_> =
+            client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
+        if at_clients && client_nodes.is_empty() {
+            return experiment.report_finding(&CommandFailure::NoClientNodes);
+        }
+        let clients = self.clients.map_or(servers.len(), |clients| usize::try_from(clients).unwrap_or(usize::MAX));
+        let clients = clients.clamp(1, limits::CLUSTER_CLIENTS as usize);
+        let pace = Pace {
+            rate: self.rate.unwrap_or(RATE),
+            clients,
+            time: self.time.unwrap_or(TIME),
+            timeout: Pace::timeout_for(experiment.settings.largest_delay()),
+        };
+        let options = WorkloadOptions {
+            servers,
+            topology: self.topology.unwrap_or_default(),
+            consistency: self.model.unwrap_or_default(),
+            has_cas,
+            keys: self.keys.unwrap_or(10),
+            transaction_length: self.length.unwrap_or(4),
+            writes_to_a_key: self.writes.unwrap_or(16),
+            first_number: number_above(experiment.workloads.other_calls.iter().map(Call::body)),
+            initial: Json::Null,
+        };
+        let mut workload = (self.name.make)(&options);
+        for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
+            let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, text))?;
+        }
+        experiment.reports.tested_workloads.insert(self.name.name);
+        workload.note_others(&experiment.workloads.other_calls);
+        if let Some(introduction) = workload.introduction() {
+            for &server in &options.servers {
+                if ask(experiment, server, &introduction)?.is_none() {
+                    let what = introduction["type"].as_str().unwrap_or_default();
+                    experiment.warn(&RunWarning::NoResponse(server, what.to_owned()))?;
+                }
+            }
+        }
+        experiment.workloads.started += 1;
+        let (run, name) = (experiment.workloads.started, self.name.name.to_owned());
+        let model = options.consistency.name.to_owned();
+        let tag = WorkloadTag { run, name, model, is_last: false, timeout: None };
+        let reserved = &experiment.settings.clients;
+        let mut run =
+            WorkloadRun::new(&mut experiment.cluster, self.name, workload, tag, &options.servers, reserved, pace);
+        run.command = experiment.current().cloned();
+        run.client_nodes = client_nodes;
+        run.has_adapters = has_adapters;
+        run.request_kinds = request_kinds;
+        run.targets = targets;
+        experiment.workloads.running = Some(run);
+        Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        let client_adapters = self.at == Some(AdapterPlace::Clients);
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable" | "register") && !client_adapters;
+        let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
+        CommandFacts {
+            limited_to: self.servers.as_deref(),
+            workload_time: Some(self.time.unwrap_or(TIME)),
+            is_decided_later: true,
+            needs: NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters },
+            ..CommandFacts::default()
+        }
+    }
+}
+
+impl BeginWorkload {
+    /// Returns the names of the options that are given, and that only some workloads use.
+    fn given_options(&self) -> impl Iterator<Item = &'static str> {
+        let options = [
+            ("topology", self.topology.is_some()),
+            ("model", self.model.is_some()),
+            ("keys", self.keys.is_some()),
+            ("length", self.length.is_some()),
+            ("writes", self.writes.is_some()),
+        ];
+        options.into_iter().filter_map(|(name, is_given)| is_given.then_some(name))
+    }
+}
+
+/// Tells a restarted server what the running workload has told all servers at its beginning, such as the topology. The
+/// server may have been dead then. Nobody waits for the answer, because `restart` may stand where no time can pass.
+pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
+    if let Some(run) = &experiment.workloads.running
+        && run.clients.iter().any(|client| client.server == server)
+        && has_lost_access(experiment, run, server)
+    {
+        let server = experiment.render(server);
+        let message = format!(
+            "the running workload cannot reach the new program of {server}; repeat `adapter=`, `gateway=`, or `read=` \
+             and `write=` on its `run` line"
+        );
+        return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+    }
+    let workloads = &mut experiment.workloads;
+    let run = workloads.running.as_ref().filter(|run| run.clients.iter().any(|client| client.server == server));
+    let Some((mut body, caller)) = run.and_then(|run| run.workload.introduction()).zip(workloads.caller) else {
+        return Ok(());
+    };
+    workloads.caller_messages += 1;
+    body["msg_id"] = workloads.caller_messages.into();
+    experiment.cluster.call(caller, server, &body, None)
+}
+
+/// Reports a server in the option `servers` that cannot take the requests of the workload.
+fn report_unreachable(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
+    let name = experiment.settings.services.name_of(server);
+    let message = format!("the workload cannot reach {name}; name other servers, or add `adapter=` to its `run` line");
+    experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))
+}
+
+/// Returns why these servers cannot get requests. In real time nothing passes them to a program that uses TCP.
+fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandFailure> {
+    if servers.is_empty() {
+        return Some(CommandFailure::NoServers);
+    }
+    let has_hosts = servers.iter().any(|server| cluster.capabilities(*server).network);
+    (has_hosts && cluster.goes_by_wall_clock()).then_some(CommandFailure::RequestsInRealTime)
+}
+
+/// Sends a server a request that belongs to no workload, and waits for the answer. Returns `None` if the answer does
+/// not arrive in time.
+fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<Option<Json>, RunError> {
+    let client = match experiment.workloads.caller {
+        Some(client) => client,
+        None => *experiment.workloads.caller.insert(experiment.cluster.add_caller(&experiment.settings.clients)),
+    };
+    experiment.workloads.caller_messages += 1;
+    let msg_id = experiment.workloads.caller_messages;
+    let mut body = request.clone();
+    body["msg_id"] = msg_id.into();
+    // No check depends on the order of these calls, so they need no numbers.
+    let begun = Moment { number: 0, at: experiment.cluster.now() };
+    let event = experiment.cluster.trace.next_event();
+    experiment.cluster.call(client, server, &body, None)?;
+    let answer = await_answer(experiment, client, msg_id)?;
+    let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
+    let outcome = CallOutcome::of_message(answer.clone());
+    let call = Call { event, ended, outcome, ..Call::of_message(client, server, request.clone(), begun) };
+    experiment.workloads.other_calls.push(call);
+    Ok(answer)
+}
+
+/// Waits for the answer to a message of the master. Returns `None` if the answer does not arrive in time.
+fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> Result<Option<Json>, RunError> {
+    let deadline = experiment.cluster.now() + limits::operation_limit(experiment.settings.largest_delay());
+    loop {
+        let answers = experiment.cluster.take_answers(client);
+        let answer = answers.into_iter().map(|(_, body)| body).find(|body| body["in_reply_to"] == msg_id);
+        if answer.is_some() {
+            return Ok(answer);
+        }
+        if !advance_or_idle(experiment, deadline)? {
+            return Ok(None);
+        }
+    }
+}
+
+/// Ends the running workload, if there is one: waits until its time is over, makes the final requests, checks all
+/// responses, and prints the result.
+pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
+    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let command = run.command.clone();
+    experiment.reports.has_judged_answers = true;
+    // Until the end of this function, output and failures belong to the `workload` command.
+    let interrupted = experiment.set_current(command);
+    let (run, messages) = run_to_end(experiment)?;
+    judge_workload(experiment, run, messages)?;
+    experiment.set_current(interrupted);
+    Ok(())
+}
+
+arguments! {
+    /// `require FIGURE COMPARISON VALUE`
+    pub struct Require { figure: FigureName, comparison: FigureComparison, value: Decimal }
+}
+
+/// The name of a metric of a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FigureName(&'static str);
+
+impl Choices for FigureName {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        FIGURES.iter().map(|(name, _)| Choice::word(name, Self(name))).collect()
+    }
+}
+
+/// The relation that a metric must have to a value.
+#[derive(Clone, Copy, Debug)]
+pub struct FigureComparison(fn(&Figure, &Figure) -> bool);
+
+impl Choices for FigureComparison {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![
+            Choice::word("<", Self(Figure::lt)),
+            Choice::word("<=", Self(Figure::le)),
+            Choice::word("==", Self(Figure::eq)),
+            Choice::word(">=", Self(Figure::ge)),
+            Choice::word(">", Self(Figure::gt)),
+        ]
+    }
+}
+
+impl Command for Require {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "require",
+            phase: Phase::TakesTime,
+            summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
+            details: "The command first waits for the workload to finish. You can compare any metric that the workload \
+                      prints. Latencies are in milliseconds. Some metrics refer to elements. An element is a value \
+                      that a client added, such as a broadcast message or a set member. An element's stable latency \
+                      measures how long reads kept missing the element. It starts when the element is first \
+                      acknowledged or read, and ends at the last read that did not return the element.",
+            glossary: FIGURES.to_vec(),
+            example: "require msgs-per-op < 30",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        finish_workload(experiment)?;
+        let Some(FinishedWorkload { name, figures }) = &experiment.workloads.finished else {
+            return experiment.conclude("require", CommandFailure::NoWorkload.into());
+        };
+        let found = figures.iter().find(|(name, _)| *name == self.figure.0).map(|(_, figure)| *figure);
+        let finding = match found {
+            Some(figure) if (self.comparison.0)(&figure, &Figure(self.value)) => {
+                return experiment.conclude("require", CheckOutcome::held_for(1, "metric"));
+            }
+            Some(figure) => {
+                let required = statement.canonical();
+                let expected = required.strip_prefix("require ").unwrap_or(&required).to_owned();
+                CommandFailure::UnmetRequirement(expected, figure.to_string())
+            }
+            None => {
+                let names = figures.iter().map(|(name, _)| name.clone()).collect();
+                CommandFailure::UnknownMetric(name, self.figure.0.to_string(), names)
+            }
+        };
+        experiment.conclude("require", finding.into())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { ends_workload: true, ..CommandFacts::default() }
+    }
+}
+
+arguments! {
+    /// `call SERVER BODY`
+    pub struct CallServer { server: Server, body: Object }
+}
+
+impl Command for CallServer {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "call",
+            phase: Phase::TakesTime,
+            summary: "Send a request (a JSON object with a `type`) to a server, and print the response body.",
+            details: "The command adds a `msg_id` field to the request, and omits `in_reply_to` from the printed \
+                      response. If the request times out, ERR_TIMEOUT is printed.",
+            example: "call s1 {\"type\":\"echo\",\"echo\":1}",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
+        let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
+        if let Some(failure) = obstacle(&experiment.cluster, &[server]) {
+            return experiment.report_finding(&failure);
+        }
+        experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
+        match ask(experiment, server, &self.body)? {
+            Some(mut answer) => {
+                if answer["type"] == "error" {
+                    experiment.note_failure();
+                }
+                if let Some(fields) = answer.as_object_mut() {
+                    fields.remove("in_reply_to");
+                    fields.remove("msg_id");
+                }
+                experiment.print(&answer.to_string())
+            }
+            None => {
+                experiment.note_unanswered(statement.place.line);
+                experiment.note_failure();
+                experiment.print("ERR_TIMEOUT")
+            }
+        }
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds { requests: RequestKinds::KeyValue, server: self.server.fixed_node(), ..NodeNeeds::NONE },
+            ..CommandFacts::default()
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Runs a workload to its end: awaits the last responses, makes the final requests, and reads back what was written.
+//!
+//! Deliberately missing: the check of the responses, which is in `verdict.rs`.
+
+use splitbrain_checker::workload::is_conclusive;
+use splitbrain_core::base::{NodeName, Span, Time};
+
+use crate::commands::workloads::access::{addressed_servers, has_lost_access};
+use crate::execution::{advance, advance_or_idle, wait};
+use crate::state::{Experiment, PlannedRead, ReadBack, WorkloadClient, WorkloadRun};
+use splitbrain_orchestrator::RunError;
+
+/// The time in which the cluster can recover before the final requests.
+const RECOVERY: Span = Span::seconds(10);
+/// How often a final request is repeated if its adapter fails, which may only have had a broken connection.
+const ADAPTER_RETRIES: usize = 3;
+/// How many clients read back from each server at once, unless the workload has more.
+const READERS: usize = 4;
+
+/// Completes the running workload. Returns it, with the number of messages between servers that its metrics count.
+pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u64), RunError> {
+    let now = experiment.cluster.now();
+    let run = experiment.workloads.running.as_mut().expect("the caller has checked it");
+    run.end_load(now);
+    // Servers that have just passed a probe have recovered, but may not have converged.
+    let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end();
+    let recovery = if has_recovered { Span(0) } else { RECOVERY };
+    let remaining = run.until - now;
+    wait(experiment, remaining)?;
+    await_answers(experiment)?;
+    let messages_before = experiment.cluster.endpoints.server_messages;
+    make_final_requests(experiment, recovery)?;
+    read_back(experiment, recovery)?;
+    let run = experiment.workloads.running.take().expect("nothing else ends it");
+    let messages =
+        if run.workload.measures_the_end() { experiment.cluster.endpoints.server_messages } else { messages_before };
+    let messages = messages - run.earlier_messages;
+    Ok((run, messages))
+}
+
+/// Makes rounds of final requests, until the workload has no more.
+fn make_final_requests(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
+    for round in 0.. {
+        let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
+        if !ask_last(experiment, round, recovery)? {
+            break;
+        }
+        await_answers(experiment)?;
+        for _ in 0..ADAPTER_RETRIES {
+            let run = experiment.workloads.running.as_mut().expect("nothing else ends it");
+            if !run.repeat_failed(&mut experiment.cluster, first)? {
+                break;
+            }
+            await_answers(experiment)?;
+        }
+    }
+    Ok(())
+}
+
+/// Lets time pass until no client of the workload waits for an answer. This ends, because every request has a timeout.
+fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
+    while experiment.workloads.running.as_ref().is_some_and(WorkloadRun::is_waiting) {
+        advance(experiment, Time(u64::MAX))?;
+    }
+    Ok(())
+}
+
+/// Lets each client make its final request of this round. Returns whether any client made one.
+fn ask_last(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
+    let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
+    // A server that did not answer in the last round would cost a timeout in each.
+    let cluster = &experiment.cluster;
+    let may_answer = |client: &WorkloadClient| cluster.is_running(client.server) && (round == 0 || client.is_answered);
+    let asking = (0..run.clients.len()).filter(|client| may_answer(&run.clients[*client]));
+    let requests: Vec<_> = asking.filter_map(|client| Some((client, run.workload.last(client, round)?))).collect();
+    if requests.is_empty() {
+        return Ok(false);
+    }
+    if round == 0 {
+        wait(experiment, recovery)?;
+    }
+    let run = experiment.workloads.running.as_mut().expect("nothing has ended it");
+    for (client, request) in requests {
+        run.ask(&mut experiment.cluster, client, request, true)?;
+    }
+    Ok(true)
+}
+
+/// Makes the reads that every running server of the workload must answer, as [`ReadBack`] plans them.
+fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
+    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let requests = run.workload.reads_back(&run.operations);
+    if requests.is_empty() {
+        return Ok(());
+    }
+    wait(experiment, recovery)?;
+    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let mut servers =
+        addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty(), run.targets.as_deref());
+    // An adapter at a client node still reaches a server whose program has changed.
+    servers.extend(run.clients.iter().map(|client| client.server).filter(|it| !has_lost_access(experiment, run, *it)));
+    servers.sort_unstable();
+    servers.dedup();
+    servers.retain(|server| experiment.cluster.is_running(*server));
+    let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
+    plan.waits_for_every_server = run.workload.waits_for_every_server();
+    // For each client, its read and the index of that read among the operations.
+    let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; add_readers(experiment, &servers)];
+    loop {
+        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
+        for (client, open) in open.iter_mut().enumerate() {
+            let server = run.clients[client].server;
+            match open.take_if(|(_, index)| run.operations[*index].ended.is_some()) {
+                Some((read, index)) if is_conclusive(&run.operations[index]) => plan.note_success(server, read, now),
+                Some((read, _)) => plan.note_failure(server, read, now),
+                None => {}
+            }
+            if open.is_none()
+                && let Some(read) = plan.take(server, now)
+            {
+                *open = Some((read, run.read_back(&mut experiment.cluster, client, requests[read.key].clone())?));
+            }
+        }
+        let idle = run.clients.iter().zip(&open).filter(|(_, open)| open.is_none());
+        let until = match idle.filter_map(|(client, _)| plan.next_due(client.server)).min() {
+            Some(due) => due,
+            None if run.is_waiting() => Time(u64::MAX),
+            None => return Ok(()),
+        };
+        advance_or_idle(experiment, until)?;
+    }
+}
+
+/// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
+/// number of all clients.
+fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
+    let clients = &mut experiment.workloads.running.as_mut().expect("it still runs").clients;
+    for &server in servers {
+        for _ in clients.iter().filter(|client| client.server == server).count()..READERS {
+            clients.push(WorkloadClient::new(experiment.cluster.add_caller(&experiment.settings.clients), server));
+        }
+    }
+    // A client that gets nothing to read must not vouch for a server that has stopped responding.
+    for client in clients.iter_mut().filter(|client| servers.contains(&client.server)) {
+        client.is_answered = false;
+    }
+    clients.len()
+}

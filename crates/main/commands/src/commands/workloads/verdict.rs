@@ -1,0 +1,292 @@
+//! Checks the responses of a workload, and reports its verdict and metrics.
+//!
+//! Deliberately missing: the rules of each workload, which are in splitbrain-checker. No time passes here.
+
+use splitbrain_checker::history::{Call, CallOutcome};
+use splitbrain_checker::workload::{
+    NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, WorkloadReport, WriteEvidence, common_figures, has_only_failed_reads,
+    what_never_succeeded,
+};
+use splitbrain_core::base::{NodeName, beginning, counted, limits};
+use splitbrain_core::gap::{Gap, GapKind, REMEDIES};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wording::RunWarning;
+
+use crate::commands::workloads::access::has_lost_access;
+use crate::excuses::{CheckScope, Excuse, FailedAttempts, LinkFilter, adapter_excuse, damaged_disk, find_excuse};
+use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, FinishedWorkload, UndecidedCause, WorkloadRun};
+use splitbrain_orchestrator::RunError;
+
+/// What to do about a workload that had too little to check.
+const MORE_REQUESTS: &str = "increase `rate` or `time`";
+const MORE_SUCCESSES: &str = "increase `rate` or `time`, and check that the servers respond once the faults are over";
+
+/// Checks a workload that has ended, during which servers sent `messages` to each other.
+pub(super) fn judge_workload(experiment: &mut Experiment, mut run: WorkloadRun, messages: u64) -> Result<(), RunError> {
+    let name = run.kind.name;
+    let others = calls_of_others(experiment);
+    run.workload.note_others(&others);
+    let mut report = check_responses(experiment, &run);
+    // The reasons that follow only say that too few requests succeeded.
+    let is_inconclusive = !report.unknown.is_empty();
+    let mut gaps = check_liveness(experiment, &run, &mut report);
+    add_possible_causes(experiment, &run, &mut report);
+    let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
+    if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
+        report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
+        experiment.reports.unacknowledged_workloads += 1;
+    }
+    if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
+        report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
+    }
+    gaps.extend(too_few_requests(&run, writes));
+    let responses = count_responses(&run.operations);
+    print_report(experiment, &run, &report, messages)?;
+    experiment.workloads.other_calls.append(&mut run.operations);
+    if !report.problems.is_empty() {
+        return experiment.conclude(name, describe_problems(name, report.problems));
+    }
+    if !report.unknown.is_empty() {
+        return conclude_undecided(experiment, name, report.unknown, is_inconclusive);
+    }
+    experiment.reports.passed_checks.insert(name);
+    let held = CheckOutcome::held_for(responses, "response");
+    experiment.conclude(name, if writes == WriteEvidence::Acknowledged { held } else { held.insufficient() })?;
+    for gap in gaps {
+        experiment.report_gap(gap)?;
+    }
+    Ok(())
+}
+
+/// Reports a finding if the running workload has got an answer that is impossible whatever follows. Requests without an
+/// answer may have taken effect or not.
+pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
+    let others = calls_of_others(experiment);
+    let running = experiment.workloads.running.as_mut();
+    let Some(run) = running.filter(|run| !run.workload.measures_the_end()) else { return Ok(()) };
+    run.workload.note_others(&others);
+    let name = run.kind.name;
+    let problems = experiment.settings.services.describe(|| run.workload.check(&run.operations).problems);
+    if !problems.is_empty() {
+        return experiment.conclude(name, describe_problems(name, problems));
+    }
+    if run.operations.iter().any(|call| call.succeeded().is_some()) {
+        experiment.reports.passed_checks.insert(name);
+    }
+    // The end of the workload would be no judgment without both of these.
+    if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
+        && what_never_succeeded(&run.operations).is_empty()
+        && !has_only_failed_reads(&run.operations)
+    {
+        let responses = count_responses(&run.operations);
+        experiment.conclude(name, CheckOutcome::held_for(responses, "response"))?;
+    }
+    Ok(())
+}
+
+/// Checks the responses by the rules of the workload.
+fn check_responses(experiment: &Experiment, run: &WorkloadRun) -> WorkloadReport {
+    let mut report = experiment.settings.services.describe(|| run.workload.check(&run.operations));
+    // The first wrong responses were reported when they arrived.
+    if run.wrong_count > 0 {
+        let text = format!("{} invalid; the first is reported above", counted_answers(run.wrong_count));
+        let answers = if run.wrong_count == 1 { "answer was" } else { "answers were" };
+        let frozen = format!("{} {answers} wrong, the first as told above", run.wrong_count);
+        report.problems.insert(0, Problem::from(text).identified_as(frozen));
+    }
+    if is_silence_unproven(experiment, run) {
+        report.excuse_final_silence();
+    }
+    report
+}
+
+/// Returns whether requests may never have reached the servers. An adapter that has never responded may be broken itself.
+fn is_silence_unproven(experiment: &Experiment, run: &WorkloadRun) -> bool {
+    adapter_excuse(experiment, &run.client_nodes).is_some()
+        || run.clients.iter().any(|client| has_lost_access(experiment, run, client.server))
+        || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown)
+}
+
+/// Adds to a report without problems what never succeeded, and the servers that stopped responding. Returns the gaps for
+/// those that are excused.
+fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) -> Vec<Gap> {
+    if !report.problems.is_empty() {
+        return Vec::new();
+    }
+    let services = &experiment.settings.services;
+    let excuse_of =
+        |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, &run.client_nodes));
+    let is_unproven = is_silence_unproven(experiment, run);
+    let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some();
+    let never = services.describe(|| what_never_succeeded(&run.operations));
+    report.unknown.extend(never.in_outage);
+    if run.clients.iter().all(|client| is_excused(&client.server)) {
+        report.unknown.extend(never.problems.into_iter().map(|problem| problem.text));
+    } else if !never.problems.is_empty() {
+        report.problems.extend(never.problems);
+        return Vec::new();
+    }
+    let (excused, silent): (Vec<_>, Vec<_>) = run.silent_servers().into_iter().partition(is_excused);
+    report.problems.extend(silent.into_iter().map(|server| unexcused_silence(experiment, run, server)));
+    // Nobody expects a response from a dead or paused server.
+    let running = excused.into_iter().filter(|server| experiment.cluster.is_running(*server));
+    running.map(|server| services.describe(|| excused_silence(server, excuse_of(server)))).collect()
+}
+
+/// Returns a fault that the script has left in force, and that may keep a server from responding to this workload.
+fn server_excuse(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Option<Excuse> {
+    let mut nodes = vec![server];
+    let mut links: Option<LinkFilter<'_>> = None;
+    if !run.workload.is_answered_alone() {
+        // A server may wait for any other one.
+        nodes.extend(&experiment.servers);
+        links = Some(&|from, to| from.is_server() && to.is_server());
+    }
+    find_excuse(experiment, CheckScope { nodes: &nodes, links, since: run.until, attempts: FailedAttempts::One })
+}
+
+fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Problem {
+    let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
+    let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
+    let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
+    let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
+    let text = experiment.render(format_args!("{server} stopped responding, and no active fault explains it{last}"));
+    let frozen = format!("{server} answers no more, and no fault is left that explains it{frozen_last}");
+    Problem::of(unanswered, text).identified_as(frozen)
+}
+
+/// Adds what may explain why a workload is invalid or undecided.
+fn add_possible_causes(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) {
+    let adapter_failure = || experiment.settings.services.describe(|| last_adapter_failure(run));
+    if !report.problems.is_empty() {
+        report.problems.extend(remaining_faults(experiment, run).into_iter().map(Problem::from));
+        report.problems.extend(adapter_failure().map(Problem::from));
+    } else if !report.unknown.is_empty() {
+        report.unknown.extend(adapter_failure());
+    }
+}
+
+/// Describes what the script has done that may explain the violations of a workload.
+fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
+    let mut causes = Vec::new();
+    let mut servers: Vec<_> = run.clients.iter().map(|client| client.server).collect();
+    let mut excuses = servers.iter().filter_map(|server| server_excuse(experiment, run, *server));
+    let can_be_cleared = |excuse| !matches!(excuse, Excuse::DamagedDisk(_));
+    if adapter_excuse(experiment, &run.client_nodes).is_some() || excuses.any(can_be_cleared) {
+        causes.push("faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
+    }
+    if !run.workload.is_answered_alone() {
+        servers = experiment.servers.iter().copied().collect();
+    }
+    if let Some(server) = damaged_disk(experiment, &servers) {
+        causes.push(experiment.render(format_args!("the script destroyed data on the disk of {server}")));
+    }
+    causes
+}
+
+/// Returns a gap if a workload that is valid proves little. It is no event, so that transcripts do not depend on it.
+fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Gap> {
+    let what = if run.operations.iter().all(|call| call.is_last) {
+        "sent only its final requests"
+    } else if writes == WriteEvidence::NoneRequested {
+        "sent no write that could succeed"
+    } else {
+        return None;
+    };
+    let text = format!("the {} workload {what}, so it proves little; {MORE_REQUESTS}", run.kind.name);
+    Some(Gap::warning(GapKind::NoEvidence, text))
+}
+
+/// Prints the verdict, the metrics and the warnings, and keeps the metrics for `require`.
+fn print_report(
+    experiment: &mut Experiment,
+    run: &WorkloadRun,
+    report: &WorkloadReport,
+    messages: u64,
+) -> Result<(), RunError> {
+    let name = run.kind.name;
+    let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
+        (false, _) => "not valid",
+        (true, false) => "undecided",
+        (true, true) => "valid",
+    };
+    experiment.print(&format!("{name}: {verdict}"))?;
+    let common = common_figures(&*run.workload, &run.operations, messages);
+    let figures: Vec<_> = common.into_iter().chain(report.figures.iter().cloned()).collect();
+    for (name, figure) in &figures {
+        experiment.print(&format!("  {name:<20} {figure}"))?;
+    }
+    experiment.workloads.finished = Some(FinishedWorkload { name, figures });
+    for warning in &report.warnings {
+        experiment.warn(warning)?;
+    }
+    Ok(())
+}
+
+/// Reports why a workload is undecided. There is at least one reason.
+fn conclude_undecided(
+    experiment: &mut Experiment,
+    name: &str,
+    mut reasons: Vec<String>,
+    is_inconclusive: bool,
+) -> Result<(), RunError> {
+    let (kind, remedy) =
+        if is_inconclusive { (GapKind::Inconclusive, REMEDIES) } else { (GapKind::NoEvidence, MORE_SUCCESSES) };
+    let first = UndecidedCause::new(kind, reasons.remove(0)).in_transcript(remedy);
+    experiment.conclude(name, CheckOutcome::Undecided(first))?;
+    for reason in reasons {
+        experiment.warn(&RunWarning::Undecided(kind, reason))?;
+    }
+    Ok(())
+}
+
+fn count_responses(calls: &[Call]) -> usize {
+    calls.iter().filter(|call| call.outcome != CallOutcome::Unknown).count()
+}
+
+/// Returns the gap for a running server that has stopped responding. Without an `excuse`, its adapter may be the cause.
+fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Gap {
+    let cause = excuse.map_or_else(|| "its adapter may not have reached it".to_owned(), |excuse| excuse.to_string());
+    let message = format!(
+        "{server} did not respond to the last requests of the workload, which is inconclusive because {cause}; \
+         {REMEDIES}"
+    );
+    Gap::warning(GapKind::Inconclusive, message)
+}
+
+/// Returns the calls that are not those of the running workload.
+fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
+    let mut others = experiment.evidence.as_ref().map(Evidence::operations_of_joined_clients).unwrap_or_default();
+    others.extend_from_slice(&experiment.workloads.other_calls);
+    others
+}
+
+fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {
+    let (server, (_, text)) =
+        run.clients.iter().find_map(|client| Some((client.server, client.adapter_failure.as_ref()?)))?;
+    let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
+    Some(format!("the last request for {server} failed in its adapter: {text}"))
+}
+
+/// Returns `1 response was`, `7 responses were` and so on.
+fn counted_answers(count: u64) -> String {
+    format!("{} {}", counted(count, "response"), if count == 1 { "was" } else { "were" })
+}
+
+/// Returns the violation of a workload, which has at least one problem.
+fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
+    // Frozen: the identifier of the finding is derived from these words.
+    let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
+    let text = in_lines(name, &problems);
+    CheckOutcome::Violated(CheckViolation::Property { kind: FailureKind::InvalidWorkload, text, frozen, problems })
+}
+
+/// Returns the text of the finding for these problems, of which only the first are shown.
+fn in_lines(name: &str, problems: &[Problem]) -> String {
+    let shown =
+        problems.iter().take(Problem::MAX_SHOWN).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
+    let more = problems.len().saturating_sub(Problem::MAX_SHOWN);
+    let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
+    format!("{name} is not valid:{}{more}", shown.collect::<String>())
+}

@@ -1,0 +1,325 @@
+//! Lets time pass: runs events one by one, and after each event the reactions of the script, such as `when` commands.
+
+use splitbrain_core::base::{Span, Time, limits};
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Topic, WhenCondition};
+
+use crate::command::Statement;
+use crate::state::{CheckOutcome, Experiment, HeldExit, WorkloadRun};
+use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
+
+/// Executes a command, and warns of network faults that the command cleared before they had an effect.
+pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    let is_fault = is_fault(statement);
+    experiment.node_commands.may_excuse_load |= experiment.fault_periods.is_open && is_fault && !only_heals(statement);
+    let facts = statement.action.facts();
+    // Any other command than a wait or a check may make programs print.
+    if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
+        experiment.recheck_outputs()?;
+    }
+    if experiment.settings.compares_outputs && is_fault && facts.joins.is_none() {
+        experiment.cluster.note_fault_for_consoles();
+    }
+    experiment.note_intact_disks();
+    let earlier_results = experiment.reports.checks.results();
+    statement.action.run(experiment, statement)?;
+    let owes_result = (statement.command.is_check || statement.command.must_succeed) && !facts.is_decided_later;
+    if owes_result && experiment.reports.checks.results() == earlier_results {
+        let name = statement.command.name;
+        experiment.conclude(name, CheckOutcome::no_evidence(format!("`{name}` ended without checking anything")))?;
+    }
+    restore_connections(experiment)?;
+    let unused = experiment.cluster.switch.registry.take_unused();
+    experiment.warn_of_unused(unused)
+}
+
+/// Returns whether a command changes servers, links or messages.
+pub fn is_fault(statement: &Statement) -> bool {
+    // `when` is listed with the faults of messages, but only its nested command can be one.
+    matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
+        && statement.command.nested.is_none()
+}
+
+/// Returns whether a command can only end faults, so that it explains no failure.
+fn only_heals(statement: &Statement) -> bool {
+    ["heal", "mend", "network", "createConnection", "release", "deliver", "resume"].contains(&statement.command.name)
+}
+
+/// Restores broken connections whose links are no longer cut. This runs after every command, because several commands
+/// restore links.
+pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> {
+    for (client, server) in experiment.client_links.broken.clone() {
+        if !experiment.cluster.switch.is_cut_either_way(client, server) {
+            experiment.client_links.broken.remove(&(client, server));
+            experiment.send_servers(client)?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs pending reactions, or else the next event that is due by `until`, with the reactions to it. Returns whether
+/// there was anything to run.
+pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunError> {
+    if react(experiment)? {
+        return Ok(true);
+    }
+    check_not_cancelled(&experiment.cluster, until)?;
+    let workload = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
+    let due = workload.into_iter().chain(experiment.node_commands.next_deadline()).min();
+    let happened = match due.filter(|due| *due <= until) {
+        Some(due) => {
+            // The workload must act at `due`, and a command must end, even if no event happens until then.
+            if !experiment.cluster.run_next_event(due)? {
+                experiment.cluster.advance_time(due.max(experiment.cluster.now()))?;
+            }
+            true
+        }
+        None => experiment.cluster.run_next_event(until)?,
+    };
+    Ok(react(experiment)? || happened)
+}
+
+/// Does what [`advance`] does, and moves time to `until` if there was nothing to run.
+pub fn advance_or_idle(experiment: &mut Experiment, until: Time) -> Result<bool, RunError> {
+    let has_run = advance(experiment, until)?;
+    if !has_run {
+        experiment.cluster.advance_time(until)?;
+    }
+    Ok(has_run)
+}
+
+/// Ends a cancelled command when time is about to pass. No node has an input ahead then, and the cluster is as a `wait`
+/// until this instant would leave it.
+fn check_not_cancelled(cluster: &SimulatedCluster, until: Time) -> Result<(), RunError> {
+    let is_between_instants = || until > cluster.now() && !cluster.has_events_until(cluster.now());
+    let cancellation = cluster.interruption.cancellation();
+    if cancellation.is_requested() && !cluster.trace.is_muted() && is_between_instants() && cancellation.notice() {
+        return Err(RunError::Cancelled);
+    }
+    Ok(())
+}
+
+/// Calls `wait`, and lets several nodes work at the same time meanwhile. They get inputs before it is their turn, so
+/// `wait` must not send anything to servers before all events of an instant have run.
+pub fn with_nodes_ahead<T>(
+    experiment: &mut Experiment,
+    wait: impl FnOnce(&mut Experiment) -> Result<T, RunError>,
+) -> Result<T, RunError> {
+    // Compared outputs are read after each event.
+    let before = experiment.cluster.let_nodes_work_ahead(experiment.compared_outputs.is_none());
+    let result = wait(experiment);
+    experiment.cluster.let_nodes_work_ahead(before);
+    result
+}
+
+/// Reacts to the last event: notes which commands at nodes have ended, handles exits of nodes, runs the `when` commands
+/// that the event triggered, starts the next operations of clients, and continues the workload. Returns whether there was
+/// anything besides exits.
+fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
+    experiment.run_monitor()?;
+    let hints = experiment.hints.take_urgent(&experiment.cluster);
+    experiment.report_gaps(hints)?;
+    experiment.follow_compared_outputs()?;
+    let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
+    if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {
+        return Ok(continue_workload(experiment)? || has_ended);
+    }
+    handle_node_exits(experiment)?;
+    let has_triggered = run_triggered_commands(experiment)?;
+    if has_triggered && experiment.compared_outputs.is_some() {
+        experiment.cluster.let_nodes_work_ahead(false);
+    }
+    let has_collected = collect_answers(experiment)?;
+    let has_acted = continue_workload(experiment)?;
+    Ok(has_triggered || has_collected || has_acted || has_ended)
+}
+
+/// Lets the workload take its answers and begin its next requests. Returns whether there was anything to do.
+fn continue_workload(experiment: &mut Experiment) -> Result<bool, RunError> {
+    let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
+    let has_acted = run.act(&mut experiment.cluster)?;
+    let wrong_answers = std::mem::take(&mut run.wrong_answers);
+    if !wrong_answers.is_empty() {
+        // Wrong answers are findings of the `workload` command, not of the command that is being executed.
+        let command = run.command.clone();
+        experiment.on_behalf_of(command, |experiment| {
+            for wrong in wrong_answers {
+                experiment.report_problem(wrong)?;
+            }
+            Ok(())
+        })?;
+    }
+    Ok(has_acted)
+}
+
+/// Runs all events that are due now. Then tells clients which servers they have lost.
+pub fn settle(experiment: &mut Experiment) -> Result<(), RunError> {
+    handle_node_exits(experiment)?;
+    catch_up(experiment)?;
+    for (client, _) in std::mem::take(&mut experiment.client_links.lost_servers) {
+        experiment.send_servers(client)?;
+    }
+    catch_up(experiment)
+}
+
+/// Runs all events that are due now.
+fn catch_up(experiment: &mut Experiment) -> Result<(), RunError> {
+    // The end is fixed before the first event. In real time, more events become due meanwhile, and programs that
+    // send messages all the time would let no command end.
+    let present = experiment.cluster.present();
+    with_nodes_ahead(experiment, |experiment| {
+        while advance(experiment, present)? {}
+        Ok(())
+    })?;
+    // In real time, the events took time. The next command begins now, not at the time of the last event.
+    experiment.cluster.advance_time(experiment.cluster.present())
+}
+
+/// Lets `span` of virtual time pass, and runs the events that are due in it.
+pub fn wait(experiment: &mut Experiment, span: Span) -> Result<(), RunError> {
+    wait_until(experiment, span, &mut |_| false)
+}
+
+/// A condition on the cluster that ends a wait.
+pub type WaitEnd<'c> = dyn FnMut(&SimulatedCluster) -> bool + 'c;
+
+/// Lets time pass as [`wait`] does. If `is_reached` holds after an event, the wait ends at the next whole millisecond.
+pub fn wait_until(experiment: &mut Experiment, longest: Span, is_reached: &mut WaitEnd<'_>) -> Result<(), RunError> {
+    let mut until = experiment.cluster.now() + longest;
+    with_nodes_ahead(experiment, |experiment| {
+        while advance(experiment, until)? {
+            if is_reached(&experiment.cluster) {
+                until = until.min(Time(experiment.cluster.now().0.next_multiple_of(Span::milliseconds(1).0)));
+            }
+        }
+        Ok(())
+    })?;
+    experiment.cluster.advance_time(until)
+}
+
+/// Collects answers that have arrived, and starts the next operations of their clients. Returns whether there were any.
+pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
+    let limit = limits::operation_limit(experiment.settings.largest_delay());
+    experiment.operations.collect(&mut experiment.cluster, limit)
+}
+
+/// Handles the exits of nodes since the last call: removes dead servers from their clients, and warns of what was lost
+/// with the nodes. Failed assertions are reported first, because they may explain an exit.
+pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
+    experiment.report_cluster_gaps()?;
+    for failure in std::mem::take(&mut experiment.cluster.assertions.unreported_failures) {
+        // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
+        experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
+    }
+    for NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } in experiment.cluster.take_exits() {
+        // Under consensus a client switches to another server by itself.
+        if experiment.consistency() == Consistency::Eventual {
+            let clients = experiment.client_links.remove_server(node);
+            experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));
+        }
+        if let Some(DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. }) = disk_exit {
+            let warning = RunWarning::DiskExit(node, effect);
+            if experiment.expects_failure_now() {
+                experiment.fail_as_expected(|| warning.frozen())?;
+            } else {
+                // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
+                // does not change its golden file.
+                let how = how.map(|how| format!(" ({how})")).unwrap_or_default();
+                let colon = if stderr_line.is_empty() { "" } else { ": " };
+                experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}{how}"))?;
+            }
+        }
+        match surprise {
+            Some(failure @ CommandFailure::ExitAfterInput(..)) if !experiment.expects_failure() => {
+                experiment.note_failure();
+                experiment.held_exits.push(HeldExit { node, command: experiment.current().cloned(), failure });
+            }
+            Some(failure) => {
+                experiment.note_failure();
+                experiment.report_finding(&failure)?;
+            }
+            None => {}
+        }
+        for what in unreported_writes {
+            experiment.warn(&RunWarning::WriteLost(node, what))?;
+        }
+        experiment.warn_of_unused(unused_faults)?;
+    }
+    send_disconnects(experiment)
+}
+
+/// Reports the exits after typed lines that no `expect exit` has claimed.
+pub fn report_held_exits(experiment: &mut Experiment) -> Result<(), RunError> {
+    for HeldExit { command, failure, .. } in std::mem::take(&mut experiment.held_exits) {
+        experiment.on_behalf_of(command, |experiment| experiment.report_finding(&failure))?;
+    }
+    Ok(())
+}
+
+/// Lets time pass until programs have responded to the lines that were typed, and those on terminals have started.
+pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
+    loop {
+        match experiment.cluster.console_wait() {
+            ConsoleWait::Over => return Ok(()),
+            ConsoleWait::Unread(node) => experiment.warn(&RunWarning::InputUnread(node, limits::CONSOLE_READ))?,
+            ConsoleWait::Until(until) => {
+                advance_or_idle(experiment, until)?;
+            }
+        }
+    }
+}
+
+/// At the end of a script, lets programs finish the responses that its last `expect outputs equal` has compared.
+pub fn await_compared_outputs(experiment: &mut Experiment) -> Result<(), RunError> {
+    while let Some(until) = experiment.deadline_of_compared_outputs() {
+        if !advance(experiment, until)? {
+            break;
+        }
+    }
+    experiment.recheck_outputs()
+}
+
+/// Tells clients that their server is dead, once all messages from that server to them have arrived. A real connection,
+/// too, closes only after everything that was sent on it.
+fn send_disconnects(experiment: &mut Experiment) -> Result<(), RunError> {
+    for (client, server) in std::mem::take(&mut experiment.client_links.lost_servers) {
+        if experiment.cluster.is_in_flight(server, client) {
+            experiment.client_links.lost_servers.push((client, server));
+        } else {
+            experiment.send_servers(client)?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs the `when` commands whose condition came true in the last step, at the same instant and before any other event.
+/// Returns whether there were any.
+pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunError> {
+    let mut were_any = false;
+    // A triggered command may trigger others at the same instant.
+    loop {
+        let seen = std::mem::take(&mut experiment.cluster.watches.triggered);
+        if seen.is_empty() {
+            return Ok(were_any);
+        }
+        were_any = true;
+        for watch in seen {
+            let (condition, when) = experiment.conditions.remove(&watch).expect("what is watched for waits here");
+            run_triggered(experiment, &condition, &when)?;
+        }
+    }
+}
+
+fn run_triggered(experiment: &mut Experiment, condition: &WhenCondition, when: &Statement) -> Result<(), RunError> {
+    let command = when.nested();
+    let text = format!("{condition}: {}", command.canonical());
+    let named_command = command.canonical_in(&experiment.settings.services);
+    let display = experiment.render(format_args!("{condition}: {named_command}"));
+    experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
+    experiment.has_triggered_fault |= is_fault(command);
+    experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command))?;
+    experiment.run_monitor()?;
+    handle_node_exits(experiment)
+}

@@ -1,0 +1,66 @@
+//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, and
+//! files that nodes took from the user.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::wire::assertion::{ASSERTION_VARIABLES, ASSERTIONS_FILE};
+
+use crate::state::Experiment;
+use splitbrain_orchestrator::RunError;
+
+/// The largest file that is searched for signs of assertions. Runs in virtual time are many and short, so they search
+/// only what has the size of a script.
+const MAX_SEARCHED_BYTES: u64 = 1 << 18;
+const MAX_SEARCHED_BYTES_IN_REAL_TIME: u64 = 1 << 26;
+
+/// Reports these gaps for a script that has run to its end.
+pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
+    let mut gaps = experiment.cluster.stalls.gaps();
+    gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions.unflushed_gap()));
+    gaps.extend(disabled_assertions(experiment));
+    for gap in gaps {
+        experiment.report_gap(gap)?;
+    }
+    Ok(())
+}
+
+/// Returns a gap for each node that has moved files of the user. The nodes must have ended.
+pub fn moved_file_gaps(experiment: &Experiment) -> Vec<Gap> {
+    let gap = |node| {
+        let node = experiment.render(node);
+        let message = format!("the next run will not find the files that {node} took away; let it copy them instead");
+        Gap::warning(GapKind::Other, message)
+    };
+    experiment.cluster.spawner.save_all_user_files().into_iter().map(gap).collect()
+}
+
+/// Returns a gap if a file on the command line of a server without a supervisor has assertions.
+fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
+    let cluster = &experiment.cluster;
+    let mut files = BTreeSet::new();
+    for server in experiment.servers.iter().filter(|server| !cluster.capabilities(**server).supervisor) {
+        if let Some(spec) = cluster.spec_of(*server) {
+            files.extend(&spec.words);
+        }
+    }
+    let limit = if cluster.goes_by_wall_clock() { MAX_SEARCHED_BYTES_IN_REAL_TIME } else { MAX_SEARCHED_BYTES };
+    let file = files.into_iter().find(|file| has_assertions(file, limit))?;
+    let message = format!(
+        "the assertions in `{file}` were not checked, because it ran in real time, with a shim or in lockstep; run it \
+         under the supervisor (`master help manual assertions`)"
+    );
+    Some(Gap::warning(GapKind::UnreadableAssertion, message))
+}
+
+fn has_assertions(path: &str, max_bytes: u64) -> bool {
+    if !fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= max_bytes) {
+        return false;
+    }
+    let bytes = fs::read(path).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    // A program that links this crate contains the signs too, but also the supervisor's own path.
+    let mut signs = ASSERTION_VARIABLES.iter().map(|(name, _)| *name).chain(["import antithesis", "from antithesis"]);
+    signs.any(|sign| text.contains(sign)) && !text.contains(ASSERTIONS_FILE)
+}

@@ -1,0 +1,120 @@
+//! Reads the state of servers without changing it, and describes it.
+
+use splitbrain_core::base::{NodeName, counted, limits};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::Part;
+
+use crate::state::Experiment;
+use splitbrain_orchestrator::{Quoted, RunError, SimulatedCluster};
+
+/// A part of a server's state, or the reason why it cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Inspected<T> {
+    Shown(T),
+    /// The server does not show this part.
+    NotShown,
+    Paused,
+    Dead,
+}
+
+impl<T> Inspected<T> {
+    /// Returns the part, or in words why it cannot be read.
+    pub fn shown(self) -> Result<T, &'static str> {
+        match self {
+            Self::Shown(part) => Ok(part),
+            Self::NotShown => Err("does not report this state"),
+            Self::Paused => Err("is paused"),
+            Self::Dead => Err("is dead"),
+        }
+    }
+}
+
+/// The keys of a store in canonical form, in ascending order, with their values. A user's own server may show a key
+/// twice.
+pub type StoreEntries = Vec<(String, Value)>;
+
+/// Reads a part of a server's state. If the server is paused, notes that the pause had an effect: otherwise the user
+/// would be warned that it had none.
+pub fn inspect<T>(
+    experiment: &mut Experiment,
+    server: NodeName,
+    part: impl FnOnce(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
+) -> Result<Inspected<T>, RunError> {
+    let cluster = &mut experiment.cluster;
+    if !cluster.is_alive(server) {
+        return Ok(Inspected::Dead);
+    }
+    if cluster.is_paused(server) {
+        cluster.note_pause_effect(server);
+        return Ok(Inspected::Paused);
+    }
+    Ok(part(cluster, server)?.map_or(Inspected::NotShown, Inspected::Shown))
+}
+
+/// Reads a part of the state of each of these servers.
+pub fn inspect_all<T>(
+    experiment: &mut Experiment,
+    servers: &[NodeName],
+    part: impl Fn(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
+) -> Result<Vec<(NodeName, Inspected<T>)>, RunError> {
+    servers.iter().map(|&server| Ok((server, inspect(experiment, server, &part)?))).collect()
+}
+
+/// Reads a server's store, sorted by key. Returns `None` if the server does not show its store.
+pub fn store_entries(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<StoreEntries>, RunError> {
+    let store = cluster.inspect_store(server)?;
+    Ok(store.map(|store| {
+        let entry = |(key, value): (Value, Value)| (key.canonical().to_string(), value);
+        let mut entries: StoreEntries = store.into_iter().map(entry).collect();
+        entries.sort_by(|(one, _), (other, _)| one.cmp(other));
+        entries
+    }))
+}
+
+/// Reads the number of a server's committed blocks. Returns `None` if the server does not show its chain.
+pub fn chain_length(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<u64>, RunError> {
+    Ok(match cluster.summarize(server, Part::Chain)? {
+        Some(summary) => Some(summary.entries),
+        // Without a summary, the whole chain must be read.
+        None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
+    })
+}
+
+/// Groups servers with equal state. The groups are in the order of their first servers.
+pub fn group_equal<T: PartialEq>(holdings: Vec<(NodeName, T)>) -> Vec<(Vec<NodeName>, T)> {
+    let mut groups: Vec<(Vec<NodeName>, T)> = Vec::new();
+    for (server, holding) in holdings {
+        match groups.iter_mut().find(|(_, known)| *known == holding) {
+            Some((servers, _)) => servers.push(server),
+            None => groups.push((vec![server], holding)),
+        }
+    }
+    groups
+}
+
+/// Returns the names of servers as a list: `s1, s2`.
+pub fn names(servers: &[NodeName]) -> String {
+    servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns a block in words: `1 put color blue (c1, request 1)`.
+pub fn block_in_words(BlockRecord { height, operation, client, request, .. }: &BlockRecord) -> String {
+    format!("{height} {operation} ({client}, request {request})")
+}
+
+/// Returns the first lines of a list, and a last line with the number of lines that are left out. `count` is the length
+/// of the whole list, of which `lines` may be only the beginning. `unit` is what a line describes, such as `key`.
+pub fn first_lines(mut lines: Vec<String>, count: usize, unit: &str) -> Vec<String> {
+    lines.truncate(limits::STATE_LINES_SHOWN);
+    let more = count - lines.len();
+    if more > 0 {
+        lines.push(format!("... and {} more", counted(more as u64, unit)));
+    }
+    lines
+}
+
+/// Shortens a text and escapes its control characters, because it may be long or come from a user's own program.
+pub fn quoted(text: &str) -> String {
+    Quoted::new(text.as_bytes()).to_string()
+}

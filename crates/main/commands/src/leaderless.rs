@@ -1,0 +1,80 @@
+//! Explains why a role such as `leader` finds no server, and what would help.
+
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::Role;
+
+use crate::state::Experiment;
+use splitbrain_orchestrator::RunError;
+
+/// Refuses the current command, because its `role` needs a leader.
+pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<(), RunError> {
+    let expired = experiment.election_wait.expired.filter(|(at, _)| *at == experiment.cluster.now());
+    let warning = match expired {
+        Some((_, limit)) => RunWarning::NoFirstElection(role.word(), limit),
+        None => RunWarning::RoleWithoutLeader(role.word()),
+    };
+    let advice = obstacle(experiment).unwrap_or_else(|| match expired {
+        Some(_) => why_none_was_elected(experiment).to_owned(),
+        None => {
+            let limit = limits::first_election_limit(experiment.settings.largest_delay());
+            format!("to wait for the next one, put `expect leader count == 1 within {limit}` before this line")
+        }
+    });
+    experiment.refuse_with_details(&warning, &advice)
+}
+
+/// Returns whether the first election is over.
+pub fn has_had_leader(experiment: &Experiment) -> bool {
+    replicas(experiment).into_iter().any(|server| experiment.cluster.has_led(server))
+}
+
+/// Returns how many servers can vote, and how many there are, if those are no majority.
+pub fn running_minority(experiment: &Experiment) -> Option<(usize, usize)> {
+    let (running, all) = (voters(experiment).len(), replicas(experiment).len());
+    (running * 2 <= all).then_some((running, all))
+}
+
+/// Returns the servers among which a leader is elected. Under consensus, some may not have joined yet.
+fn replicas(experiment: &Experiment) -> Vec<NodeName> {
+    let mut servers = experiment.members();
+    servers.retain(|server| experiment.settings.has_role(*server));
+    servers
+}
+
+fn voters(experiment: &Experiment) -> Vec<NodeName> {
+    let cluster = &experiment.cluster;
+    let mut servers = replicas(experiment);
+    servers.retain(|server| cluster.runs_program(*server) && !cluster.is_paused(*server));
+    servers.retain(|server| cluster.reported_status(*server).role != Some(ServerRole::Learner));
+    servers
+}
+
+/// Returns the fault because of which waiting does not help, if there is one.
+fn obstacle(experiment: &Experiment) -> Option<String> {
+    if let Some((running, all)) = running_minority(experiment) {
+        return Some(format!(
+            "an election needs a majority, but {running} of {all} servers can vote; start, `restart` or `resume` \
+             servers first"
+        ));
+    }
+    let (voters, all) = (voters(experiment), replicas(experiment).len());
+    let reaches_majority = |server: &NodeName| {
+        let is_reached = |other: &&NodeName| *other == server || experiment.cluster.switch.is_open(*server, **other);
+        voters.iter().filter(is_reached).count() * 2 > all
+    };
+    let is_divided = !voters.iter().any(reaches_majority);
+    is_divided.then(|| "an election needs a majority, but no server is connected to one; `heal` first".to_owned())
+}
+
+fn why_none_was_elected(experiment: &Experiment) -> &'static str {
+    let has_reported = |server: NodeName| experiment.cluster.reported_status(server).role.is_some();
+    if experiment.settings.leader_command.is_some() {
+        "the command of `role` has succeeded on no server; try it with `exec`, or `wait` first if the servers need longer"
+    } else if replicas(experiment).into_iter().any(has_reported) {
+        "a majority is running, so look for faults that stop its messages, or for a bug in the election"
+    } else {
+        "no server has reported a role; see `master help manual node-protocol`, or name a server such as s1"
+    }
+}

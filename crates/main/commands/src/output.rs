@@ -1,0 +1,112 @@
+//! Observers that write plain standard output, and warnings on standard error.
+
+use splitbrain_core::base::{NamedServices, SystemError};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
+
+use crate::state::MessageTally;
+
+/// Where snapshots are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotOutput {
+    /// With the other output, on standard output or in the transcript.
+    Printed,
+    /// Not with the other output: another observer keeps them.
+    Separate,
+}
+
+/// Prints what commands print and nothing else, so that graders can compare it.
+pub struct PlainOutput {
+    sink: Sink,
+    snapshots: SnapshotOutput,
+    services: NamedServices,
+}
+
+impl PlainOutput {
+    /// Creates an observer that prints to `sink`.
+    #[must_use]
+    pub fn new(sink: Sink, snapshots: SnapshotOutput) -> Self {
+        Self { sink, snapshots, services: NamedServices::default() }
+    }
+}
+
+impl Observer for PlainOutput {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        match event {
+            Event::Script(ScriptEvent::Printed { text }) => self.sink.line(text),
+            Event::Node(node, NodeEvent::Printed { text }) => {
+                self.sink.line(console_line(&self.services.name_of(*node), text))
+            }
+            Event::Script(ScriptEvent::Snapshot { text, .. }) => match self.snapshots {
+                SnapshotOutput::Printed => self.sink.bytes(text.as_bytes()),
+                SnapshotOutput::Separate => Ok(()),
+            },
+            // Flushed after each command, so that a program behind a pipe gets its output before the next command runs.
+            Event::Script(ScriptEvent::Settled) | Event::Stopped { .. } | Event::End { .. } => self.sink.flush(),
+            Event::Script(ScriptEvent::ServiceNamed(service)) => {
+                self.services.add(service);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns a line that a program has printed on its terminal, after the name of its node.
+pub fn console_line(node: &str, text: &str) -> String {
+    format!("{node}:{}{text}", if text.is_empty() { "" } else { " " })
+}
+
+/// Returns whether a user would see warnings and findings twice: in a transcript on `out`, and again on `err`. This is
+/// so if both are terminals, or the same file or pipe.
+#[must_use]
+pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
+    err.is_merged() || (out.is_terminal() && err.is_terminal())
+}
+
+/// Prints warnings and findings, each with the line of the script. Equal ones are printed once, and counted at the end.
+pub struct Warnings {
+    sink: Sink,
+    script: String,
+    warnings: MessageTally,
+    failures: MessageTally,
+}
+
+impl Warnings {
+    /// Creates an observer that prints to `sink`. `script` is the name of the script.
+    #[must_use]
+    pub fn new(sink: Sink, script: &str) -> Self {
+        Self { sink, script: script.to_owned(), warnings: MessageTally::default(), failures: MessageTally::default() }
+    }
+
+    fn print_counts(&mut self) -> Result<(), SystemError> {
+        for (noun, log) in [("warning", &mut self.warnings), ("failure", &mut self.failures)] {
+            for (line, text, count) in log.take_repeated() {
+                let (script, first) = (&self.script, text.lines().next().unwrap_or_default());
+                self.sink.line(format_args!("note: {script}:{line}: this {noun} occurred {count} times: {first}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Observer for Warnings {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        match event {
+            Event::Script(ScriptEvent::Warning { line, display, details, .. }) => {
+                let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
+                if self.warnings.add(*line, &text) {
+                    self.sink.line(format_args!("warning: {}:{line}: {text}", self.script))?;
+                }
+            }
+            Event::Script(ScriptEvent::Finding { line, text, .. }) => {
+                let is_new = self.failures.add(*line, text);
+                if is_new {
+                    self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))?;
+                }
+            }
+            Event::Stopped { .. } | Event::End { .. } => self.print_counts()?,
+            _ => {}
+        }
+        Ok(())
+    }
+}

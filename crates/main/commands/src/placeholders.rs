@@ -1,0 +1,93 @@
+//! Finds misspelt placeholders in the command of a program: `{nam}`, `{adress}`, `{server:NAME}`.
+//!
+//! Deliberately missing: errors for text in braces that resembles no placeholder. awk, shells and JSON use braces
+//! too.
+
+use splitbrain_script::{Diagnostic, SourceSpan, nearest};
+
+use splitbrain_orchestrator::is_service_list;
+
+/// The placeholders in commands of servers with a network of their own.
+const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PATTERN}"];
+/// The words in `PATTERN` that are replaced by a property of each server.
+const IN_PATTERN: [&str; 3] = ["NAME", "ADDRESS", "ID"];
+
+/// Returns the error in the first misspelt placeholder of these texts, if there is one.
+pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSpan) -> Option<Diagnostic> {
+    let (typed, meant) = texts.into_iter().find_map(|text| misspelt_in(text))?;
+    let diagnostic = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
+    let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(", "));
+    let help = format!(
+        "the placeholders are {known}\n`{{servers:PATTERN}}` repeats PATTERN for each server, replacing the words \
+         {in_pattern} with that server's values"
+    );
+    Some(diagnostic.label(format!("this command contains `{typed}`; did you mean `{meant}`?")).help(help))
+}
+
+/// Returns the first misspelt placeholder of a text, and the known one that it resembles.
+fn misspelt_in(text: &str) -> Option<(String, &'static str)> {
+    text.match_indices('{').find_map(|(at, _)| {
+        let (inside, _) = text[at + 1..].split_once('}')?;
+        let (name, pattern) = inside.split_once(':').map_or((inside, None), |(name, pattern)| (name, Some(pattern)));
+        let is_word =
+            !name.is_empty() && name.chars().all(|character| character.is_ascii_alphabetic() || character == '_');
+        // `${name}` is a variable of a shell, and `{{name}}` stands for the text `{name}`.
+        if !is_word || text[..at].ends_with(['$', '{']) {
+            return None;
+        }
+        // Only `{servers:PATTERN}` has a colon, so text with a colon can be no other placeholder. It may be JSON or
+        // similar.
+        let possible = || KNOWN.into_iter().filter(|known| pattern.is_none() || known.contains(':'));
+        let near = nearest(name, possible().map(name_of))?;
+        let meant = possible().find(|known| name_of(known) == near)?;
+        let names_servers = pattern.is_some_and(|pattern| IN_PATTERN.iter().any(|part| pattern.contains(part)));
+        // `{servers}` needs a pattern that names servers, and the other placeholders take none.
+        let is_right = name == near && meant.contains(':') == names_servers;
+        (!is_right).then(|| (format!("{{{inside}}}"), meant))
+    })
+}
+
+/// Returns the names of services in the placeholders of a text: `db` for `{db:NAME}`.
+pub fn listed_services(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices('{').filter_map(|(at, _)| {
+        let (name, pattern) = text[at + 1..].split_once('}')?.0.split_once(':')?;
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        (is_name && name != "servers" && is_service_list(&text[..at], pattern)).then_some(name)
+    })
+}
+
+/// Returns the name of a known placeholder, without braces and pattern.
+fn name_of(known: &'static str) -> &'static str {
+    known.trim_matches(['{', '}']).split(':').next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_near_to_a_placeholder_was_meant_as_it() {
+        for (text, meant) in [
+            ("--name={nam}", "{name}"),
+            ("{name} http://{adress}:80", "{address}"),
+            ("{NAME}", "{name}"),
+            ("{server:NAME=http://NAME}", "{servers:PATTERN}"),
+            ("{servers}", "{servers:PATTERN}"),
+            ("{servers:name}", "{servers:PATTERN}"),
+        ] {
+            assert_eq!(misspelt_in(text).map(|(_, meant)| meant), Some(meant), "{text}");
+        }
+    }
+
+    #[test]
+    fn braces_of_other_languages_stay() {
+        for text in [
+            "{name}{id} {address} {data}/x {servers:NAME=http://ADDRESS:1}",
+            "awk '{print}' awk '{ print $1 }' {} {a,b} {1..3}",
+            r#"{"name":"x"} {name: .x, id: 1} [{}]"#,
+            "${names} {{nam}} ${data:-x} {servers:NAME",
+        ] {
+            assert_eq!(misspelt_in(text), None, "{text}");
+        }
+    }
+}

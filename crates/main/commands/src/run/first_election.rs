@@ -1,0 +1,64 @@
+//! Waits for a cluster's first election, before a command with a role such as `leader`.
+//!
+//! Deliberately missing: waiting for later elections. `kill old`, `wait 1s`, `expect alive leader` checks how fast a leader
+//! is replaced, and the seeds of a search depend on commands that find no leader after a fault.
+
+use splitbrain_core::base::limits;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_script::{Nested, Phase, Role};
+
+use crate::command::Statement;
+use crate::commands::expectations::MustFail;
+use crate::commands::programs::detect_leader;
+use crate::execution::{settle, wait, wait_until};
+use crate::leaderless::{has_had_leader, running_minority};
+use crate::state::Experiment;
+use splitbrain_orchestrator::RunError;
+
+/// Lets time pass until there is a leader, if a command needs one and none was elected yet.
+pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    // The lines of a block begin at one instant, so the whole block waits.
+    let is_needed = match (statement.command.phase, &experiment.block) {
+        (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits_for_leader),
+        _ => waits_for_leader(statement),
+    };
+    if !is_needed || experiment.cluster.revision < Revision::Latest {
+        return Ok(());
+    }
+    if statement.command.phase == Phase::BlockEnd && !has_had_leader(experiment) {
+        detect_leader(experiment)?;
+    }
+    if has_had_leader(experiment) || running_minority(experiment).is_some() {
+        return Ok(());
+    }
+    experiment.election_wait.has_waited = true;
+    let limit = limits::first_election_limit(experiment.settings.largest_delay());
+    let deadline = experiment.cluster.now() + limit;
+    while experiment.cluster.leader().is_none() {
+        let now = experiment.cluster.now();
+        if now >= deadline {
+            experiment.election_wait.expired = Some((now, limit));
+            break;
+        }
+        if experiment.settings.leader_command.is_some() {
+            wait(experiment, limits::EXPECTED_GET_AGAIN)?;
+            detect_leader(experiment)?;
+        } else {
+            wait_until(experiment, deadline - now, &mut |cluster| cluster.leader().is_some())?;
+        }
+        settle(experiment)?;
+    }
+    Ok(())
+}
+
+/// Returns whether a command resolves a role that needs a leader, as soon as it is executed.
+fn waits_for_leader(statement: &Statement) -> bool {
+    if statement.roles().any(Role::needs_a_leader) {
+        return true;
+    }
+    let Some(nested) = statement.nested.as_deref() else { return false };
+    // The command of a `when` runs later, and `! crash leader` asserts that there is no leader now.
+    let runs_later = statement.command.nested == Some(Nested::Instant);
+    let asserts_none = statement.action.downcast::<MustFail>().is_some() && nested.command.phase == Phase::Step;
+    !runs_later && !asserts_none && waits_for_leader(nested)
+}

@@ -1,0 +1,352 @@
+//! The state of a run, which commands read and change.
+//!
+//! An [`Experiment`] holds the cluster and what only the script knows: the servers of each client, pending operations,
+//! and `when` commands that wait for their condition. All output of commands goes through its methods in `reports.rs`.
+//!
+//! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
+
+mod checks;
+mod client_links;
+mod compared_outputs;
+mod conclusions;
+mod evidence;
+mod gaps;
+mod hints;
+mod late_responses;
+mod message_tally;
+mod monitors;
+mod node_commands;
+mod operations;
+mod origins;
+mod read_back;
+mod reports;
+mod role_choices;
+mod service;
+mod settings;
+mod stacks;
+mod unanswered;
+mod workload;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+pub use checks::{CheckOutcome, CheckViolation, UndecidedCause};
+pub use client_links::ClientLinks;
+pub use evidence::Evidence;
+pub use gaps::GapLog;
+pub use hints::{Hints, certificate_hint};
+pub use message_tally::MessageTally;
+pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
+pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
+pub use read_back::{PlannedRead, ReadBack};
+pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
+pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
+pub use service::{EachServes, MissingService, ServiceGoal};
+pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
+pub use unanswered::UnansweredOperations;
+pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
+
+use splitbrain_checker::history::Moment;
+use splitbrain_core::base::log_target::SCRIPT;
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::trace::{Event, ScriptEvent};
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_protocols::Consistency;
+use splitbrain_script::WhenCondition;
+
+use crate::command::Statement;
+use crate::state::compared_outputs::ComparedOutputs;
+use crate::state::reports::Reports;
+use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
+use splitbrain_proxy::FaultId;
+
+/// A run in progress.
+#[derive(Default)]
+pub struct Experiment {
+    pub cluster: SimulatedCluster,
+    pub settings: Settings,
+    /// All servers that ever joined, dead ones too.
+    pub servers: BTreeSet<NodeName>,
+    /// The servers for which each name of the script stands.
+    pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
+    pub role_choices: RoleChoices,
+    pub election_wait: ElectionWait,
+    pub client_links: ClientLinks,
+    pub operations: PendingOperations,
+    pub node_commands: NodeCommands,
+    pub workloads: Workloads,
+    /// The `when` commands whose condition has not been true yet.
+    pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
+    /// The exits after typed lines that an `expect exit` may still claim.
+    pub held_exits: Vec<HeldExit>,
+    pub(super) compared_outputs: Option<ComparedOutputs>,
+    monitor: Option<Monitor>,
+    /// The lines of the open `par` block.
+    pub block: Option<Vec<Statement>>,
+    pub fault_periods: FaultPeriods,
+    pub repetitions: Repetitions,
+    /// The evidence of the run so far, if a command will check it.
+    pub evidence: Option<Evidence>,
+    pub reports: Reports,
+    pub gaps: GapLog,
+    /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
+    origins: BTreeMap<(usize, String), (Box<str>, usize)>,
+    pub hints: Hints,
+    /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
+    pub checks_disk_option: bool,
+    /// Whether a `when` command has injected a fault since a check last reset this.
+    pub has_triggered_fault: bool,
+    /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
+    pub disks_intact_at: Moment,
+    has_begun: bool,
+}
+
+/// Whether roles have waited for the first election.
+#[derive(Debug, Default)]
+pub struct ElectionWait {
+    /// Whether any command has waited.
+    pub has_waited: bool,
+    /// The time at which the last wait has ended without a leader, and its limit.
+    pub expired: Option<(Time, Span)>,
+}
+
+/// A function that runs after every event and every triggered command. It must not let time pass.
+pub type Monitor = Box<dyn FnMut(&mut Experiment) -> Result<(), RunError>>;
+
+/// What has happened between `nemesis begin` and `nemesis end`.
+#[derive(Debug, Default)]
+pub struct FaultPeriods {
+    /// Whether the current command is in a period.
+    pub is_open: bool,
+}
+
+/// A program has exited while it responded to a typed line.
+pub struct HeldExit {
+    pub node: NodeName,
+    /// The line number and text of the command that was running.
+    pub command: Option<(usize, String)>,
+    pub failure: CommandFailure,
+}
+
+/// Counters of commands that must behave differently each time, for example choose other random servers.
+#[derive(Debug, Default)]
+pub struct Repetitions {
+    /// How often each command that selects random servers was executed, by its canonical text. Each execution chooses
+    /// again.
+    pub role_choices: BTreeMap<String, u64>,
+    /// The number of rounds of `stabilize`, which identifies each round.
+    pub stabilize_rounds: u64,
+    /// The number of checks that clients make progress. Each check writes its number as a new value.
+    pub progress_checks: u64,
+}
+
+impl Experiment {
+    /// Creates a run on `cluster` that has not begun.
+    pub fn new(cluster: SimulatedCluster, settings: Settings, gaps: GapLog) -> Self {
+        Self { cluster, settings, gaps, ..Self::default() }
+    }
+
+    /// Records the seed in the trace, once. The seed cannot be changed afterwards.
+    pub fn begin(&mut self) -> Result<(), RunError> {
+        if std::mem::replace(&mut self.has_begun, true) {
+            Ok(())
+        } else {
+            self.cluster.record(Event::Begun { seed: self.cluster.seed })
+        }
+    }
+
+    /// Records in the trace that a command begins.
+    pub fn begin_command(&mut self, statement: &Statement) -> Result<(), RunError> {
+        let text = statement.canonical();
+        log::info!(target: SCRIPT, "t={} line {}: {text}", self.cluster.now(), statement.place.line);
+        self.cluster.record(ScriptEvent::Command { line: statement.place.line, text: &text })?;
+        self.set_current(Some((statement.place.line, text)));
+        Ok(())
+    }
+
+    /// Sets the seed that the script chooses, unless the command line has one.
+    pub fn set_seed(&mut self, seed: u64) {
+        self.cluster.set_seed(self.settings.chosen_seed.unwrap_or(seed));
+    }
+}
+
+/// Nodes.
+impl Experiment {
+    /// Returns all servers that ever joined, in ascending order.
+    pub fn servers(&self) -> Vec<NodeName> {
+        self.servers.iter().copied().collect()
+    }
+
+    /// Returns the servers that take these requests, dead ones too, in ascending order.
+    pub fn servers_taking(&self, kinds: RequestKinds) -> Vec<NodeName> {
+        self.servers.iter().copied().filter(|server| self.takes(*server, kinds)).collect()
+    }
+
+    /// Returns whether a server takes these requests. A member that has not started yet may.
+    pub fn takes(&self, server: NodeName, kinds: RequestKinds) -> bool {
+        self.cluster.spec_of(server).is_none_or(|spec| spec.request_kinds() >= kinds)
+    }
+
+    /// Returns the consistency model of servers that start from now on.
+    pub fn consistency(&self) -> Consistency {
+        self.settings.server_program.consistency()
+    }
+
+    /// Returns the members that a node is told about when it starts. Under consensus the membership is fixed: it
+    /// includes servers that the script starts later, which count as down until then.
+    pub fn members(&self) -> Vec<NodeName> {
+        self.members_under(self.consistency())
+    }
+
+    fn members_under(&self, consistency: Consistency) -> Vec<NodeName> {
+        match consistency {
+            Consistency::Eventual => self.servers(),
+            Consistency::Consensus => self.settings.members.iter().copied().collect(),
+        }
+    }
+
+    /// Returns whether the script has damaged so many disks that servers cannot keep their promises.
+    pub fn has_lost_disks(&self) -> bool {
+        let damaged = self.servers.iter().filter(|server| self.cluster.has_damaged_disk(**server)).count();
+        if damaged == 0 {
+            return false;
+        }
+        match self.consistency() {
+            Consistency::Eventual => true,
+            // A server that has lost its whole disk knows it, and no longer votes: a majority of intact servers is
+            // enough. A server with gaps on its disk still votes. Two majorities may have only this server in common,
+            // so a single one is too many.
+            Consistency::Consensus => {
+                damaged * 2 >= self.members().len()
+                    || self.servers.iter().any(|server| self.cluster.has_gaps_on_disk(*server))
+            }
+        }
+    }
+
+    /// Notes how far the history has come with intact disks. Their damage excuses no violation up to there.
+    pub fn note_intact_disks(&mut self) {
+        if let Some(evidence) = &self.evidence
+            && !self.has_lost_disks()
+        {
+            self.disks_intact_at = Moment { number: evidence.position(), at: self.cluster.now() };
+        }
+    }
+
+    /// Starts a node with the program that new servers run now.
+    pub fn start(&mut self, node: NodeName) -> Result<(), RunError> {
+        self.learn_agreement()?;
+        let program = self.settings.server_program.clone();
+        self.start_with(node, &program)?;
+        if node.is_server() && !self.cluster.has_program_disk(node) && std::mem::take(&mut self.checks_disk_option) {
+            self.warn(&RunWarning::DiskModelIgnored(node))?;
+        }
+        self.learn_agreement()
+    }
+
+    /// Starts a dead server again, with the program and the options of its own `run` line.
+    pub fn restart(&mut self, server: NodeName) -> Result<(), RunError> {
+        self.learn_agreement()?;
+        let program = self.cluster.program_of(server).unwrap_or(&self.settings.server_program).clone();
+        self.start_with(server, &program)?;
+        self.learn_agreement()
+    }
+
+    fn start_with(&mut self, node: NodeName, program: &ServerProgram) -> Result<(), RunError> {
+        let largest_delay = self.settings.largest_delay();
+        let mut timeouts = self.settings.timeouts();
+        if !node.is_server() && self.servers.iter().any(|server| self.cluster.runs_foreign_program(*server)) {
+            // A program for Maelstrom executes a repeated request twice, so its clients must not retry within the limit
+            // of an operation. Under consensus they retry after a fifth of it all the same, so that a client of a dead
+            // server reaches another one in time.
+            timeouts.retry = match self.consistency() {
+                Consistency::Eventual => limits::operation_limit(largest_delay),
+                Consistency::Consensus => Span(limits::operation_limit(largest_delay).0 / 5),
+            };
+        }
+        let mut config = StartConfig { timeouts, ..self.start_config() };
+        if let Some(agreement) = program.spec().and_then(|spec| spec.agreement) {
+            config.members = self.members_under(agreement);
+        }
+        let was_virtual = !self.cluster.goes_by_wall_clock();
+        let started = self.cluster.start(node, program, &config);
+        // A fallback may explain why the start has failed.
+        self.report_gaps(self.cluster.spawner.fallbacks())?;
+        started?;
+        // For a program with a network, real time was either chosen or reported as a fallback above.
+        if was_virtual && program.networked().is_none() && self.cluster.goes_by_wall_clock() {
+            self.warn(&RunWarning::SwitchToRealTime(node))?;
+        }
+        self.warn_of_ignored_date(node)
+    }
+
+    /// Warns once if the script has set the date, and a server that has just started does not see it.
+    fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
+        let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.capabilities(node).supervisor;
+        if is_ignored && let Some(line) = self.settings.date_line.take() {
+            self.warn_at(line, &RunWarning::DateIgnored(node), "")?;
+        }
+        Ok(())
+    }
+
+    /// Returns the configuration that a server gets when it starts.
+    pub fn start_config(&self) -> StartConfig {
+        let timeouts = self.settings.timeouts();
+        let Settings { protocol_options, may_fail_reads, .. } = self.settings;
+        StartConfig { members: self.members(), timeouts, protocol_options, may_fail_reads }
+    }
+
+    /// Notes the consistency model of a user's servers as soon as one has reported it in `init_ok`. Under consensus the
+    /// membership is fixed, so the servers that are alive then get the complete list of members. Until then they knew
+    /// only the servers that had joined.
+    fn learn_agreement(&mut self) -> Result<(), RunError> {
+        if !self.settings.server_program.has_unknown_agreement() {
+            return Ok(());
+        }
+        if let Some(spec) = self.settings.server_program.spec_mut() {
+            spec.agreement = self.cluster.agreement();
+        }
+        let servers = self.members();
+        if servers == self.servers() {
+            return Ok(());
+        }
+        let members = Control::Members { servers };
+        for &server in &self.servers {
+            if self.cluster.is_alive(server) {
+                self.cluster.control(server, &members)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the servers that a client may use. Under consensus, the first is the one that the client asks first.
+    pub fn servers_of(&self, client: NodeName) -> Vec<NodeName> {
+        match self.consistency() {
+            Consistency::Eventual => self.client_links.servers_of(client),
+            Consistency::Consensus => {
+                let mut members = self.members();
+                members.retain(|member| self.takes(*member, RequestKinds::KeyValue));
+                self.client_links.members_of(client, &members)
+            }
+        }
+    }
+
+    /// Joins a client to a server, and tells the client.
+    pub fn join(&mut self, client: NodeName, server: NodeName) -> Result<(), RunError> {
+        self.client_links.join(client, server);
+        self.send_servers(client)
+    }
+
+    /// Tells a client which servers it may use.
+    pub fn send_servers(&mut self, client: NodeName) -> Result<(), RunError> {
+        let servers = self.servers_of(client);
+        // A client that runs a user program may have been killed.
+        if self.cluster.is_alive(client) { self.cluster.control(client, &Control::Attach { servers }) } else { Ok(()) }
+    }
+
+    /// Registers a command as the cause of network faults, and returns the id that these faults carry.
+    pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
+        let (line, text) = (statement.place.line, statement.canonical());
+        self.cluster.switch.registry.register(self.cluster.seed, line, statement.typed_name, &text)
+    }
+}

@@ -1,0 +1,60 @@
+//! The one place where the results of checks become failures, gaps and counts.
+
+use splitbrain_core::base::log_target::SCRIPT;
+use splitbrain_core::gap::{Gap, Impact};
+use splitbrain_core::wording::RunWarning;
+
+use crate::state::Experiment;
+use crate::state::checks::{CheckOutcome, CheckViolation, UndecidedCause, Visibility};
+use crate::state::reports::FailureReport;
+use splitbrain_orchestrator::RunError;
+
+impl Experiment {
+    /// Takes the result of the check `name`: counts it, and reports a violation or why the check is undecided.
+    pub fn conclude(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
+        self.reports.checks.note_result();
+        if let CheckOutcome::Violated(CheckViolation::Command(failure)) = &outcome
+            && self.is_explained_by_early_crash(failure)
+        {
+            let reason = "a server is down until the script reaches its `crash`".to_owned();
+            self.reports.checks.count(name, &CheckOutcome::NotApplicable(reason));
+        } else if !self.expects_failure() {
+            // After `!`, the check is `!` itself.
+            self.reports.checks.count(name, &outcome);
+        }
+        self.report_outcome(name, outcome)
+    }
+
+    /// Reports a result without counting it, as for a command that is no check.
+    pub fn report_outcome(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
+        match outcome {
+            CheckOutcome::Held(examined) => {
+                log::debug!(target: SCRIPT, "t={} `{name}` held: {}", self.cluster.now(), examined.description());
+                Ok(())
+            }
+            CheckOutcome::Violated(violation) => self.report_violation(name, violation),
+            CheckOutcome::Undecided(cause) => self.report_cause(cause),
+            CheckOutcome::NotApplicable(reason) => {
+                log::debug!(target: SCRIPT, "t={} `{name}` was skipped: {reason}", self.cluster.now());
+                Ok(())
+            }
+        }
+    }
+
+    fn report_violation(&mut self, check: &str, violation: CheckViolation) -> Result<(), RunError> {
+        match violation {
+            CheckViolation::Command(failure) => self.report_finding(&failure),
+            CheckViolation::Problem(problem) => self.report_problem(*problem),
+            CheckViolation::Property { kind, text, frozen, problems } => {
+                self.report(FailureReport { check, kind, text, frozen, problems: &problems }, None)
+            }
+        }
+    }
+
+    fn report_cause(&mut self, UndecidedCause { kind, text, visibility }: UndecidedCause) -> Result<(), RunError> {
+        match visibility {
+            Visibility::Reports => self.report_gap(Gap::new(kind, Impact::Undecided, text)),
+            Visibility::Transcript { remedy } => self.warn_with_details(&RunWarning::Undecided(kind, text), remedy),
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! Collects the evidence that `verify` checks: the operations of clients, and events that leave no trace in the state
+//! of nodes.
+//!
+//! Observers of the trace collect it from the beginning of the run, if a command of the script will need it.
+
+use std::cell::{Ref, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use splitbrain_checker::history::{Call, CallLog, History, Request, on_keys};
+use splitbrain_core::base::{NodeName, SystemError, Time, counted};
+use splitbrain_core::trace::{
+    Event, EventHeader, Interest, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat,
+};
+use splitbrain_core::wire::ServerRole;
+
+use splitbrain_orchestrator::SimulatedCluster;
+
+/// The evidence of a run. Clones share it.
+#[derive(Clone)]
+pub struct Evidence {
+    log: Rc<RefCell<CallLog>>,
+    /// The operations on keys, and the number of the last log entry that they cover. They are computed again only if
+    /// the log has grown.
+    on_keys: Rc<RefCell<(u64, Rc<[Call]>)>>,
+    notes: Rc<RefCell<RunNotes>>,
+}
+
+/// The events of a run besides the operations of clients.
+#[derive(Default)]
+pub struct RunNotes {
+    /// The leaders of each term, each with the time at which it first reported that it leads.
+    pub leaders: BTreeMap<u64, BTreeMap<NodeName, Time>>,
+    /// The counts of messages, by recipient and by type. The types of a recipient are in ascending order.
+    messages: BTreeMap<NodeName, Vec<(String, DeliveryCounts)>>,
+    /// The last role and term that each server reported in its current incarnation.
+    roles: BTreeMap<NodeName, (Option<ServerRole>, Option<u64>)>,
+    /// The number of lost messages, without heartbeats.
+    lost: u64,
+    deaths: u64,
+    pauses: u64,
+}
+
+/// The counts of messages of one type to one node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DeliveryCounts {
+    /// The number of messages that were sent, with duplicates.
+    pub sent: u64,
+    /// The number of messages that arrived.
+    pub arrived: u64,
+    /// The number of messages that were lost.
+    pub lost: u64,
+}
+
+impl Evidence {
+    /// Adds the observers that collect the evidence of a run.
+    pub fn begin(cluster: &mut SimulatedCluster) -> Self {
+        let (writer, log) = History::in_memory();
+        let notes = Rc::<RefCell<RunNotes>>::default();
+        cluster.trace.add_for_attempt(Box::new(writer));
+        cluster.trace.add_for_attempt(Box::new(NoteTaker(Rc::clone(&notes))));
+        Self { log, on_keys: Rc::default(), notes }
+    }
+
+    /// Returns the operations on keys, in the order in which they began.
+    pub fn operations(&self) -> Rc<[Call]> {
+        let (last, calls) = &mut *self.on_keys.borrow_mut();
+        let log = self.log.borrow();
+        if *last < log.last {
+            (*last, *calls) = (log.last, on_keys(&log.calls).into());
+        }
+        Rc::clone(calls)
+    }
+
+    /// Returns the position of the last entry in the history.
+    pub fn position(&self) -> u64 {
+        self.log.borrow().last
+    }
+
+    /// Returns the operations of clients that the script has joined.
+    pub fn operations_of_joined_clients(&self) -> Vec<Call> {
+        let log = self.log.borrow();
+        log.calls.iter().filter(|call| matches!(call.request, Request::Operation(_))).cloned().collect()
+    }
+
+    /// Returns the events besides the operations.
+    pub fn notes(&self) -> Ref<'_, RunNotes> {
+        self.notes.borrow()
+    }
+}
+
+impl RunNotes {
+    /// Returns the number of faults and leaders in the run, in words. A check that passed without any proves little.
+    pub fn exercised(&self) -> String {
+        let leaders = self.leaders.values().map(BTreeMap::len).sum::<usize>() as u64;
+        let counts = [(self.lost, "lost message"), (self.deaths, "death"), (self.pauses, "pause"), (leaders, "leader")];
+        let happened: Vec<_> = counts.iter().filter(|(count, _)| *count > 0).collect();
+        if happened.is_empty() {
+            return "no faults".to_owned();
+        }
+        happened.iter().map(|(count, what)| counted(*count, what)).collect::<Vec<_>>().join(", ")
+    }
+}
+
+struct NoteTaker(Rc<RefCell<RunNotes>>);
+
+impl Observer for NoteTaker {
+    fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        let notes = &mut *self.0.borrow_mut();
+        match event {
+            Event::Node(node, NodeEvent::Step { changes, .. }) if changes.role.is_some() || changes.term.is_some() => {
+                let (role, term) = notes.roles.entry(*node).or_default();
+                // A step reports only what it has changed, so the role and the term may come from different steps.
+                *role = changes.role.or(*role);
+                *term = changes.term.or(*term);
+                if let (Some(ServerRole::Leader), Some(term)) = (*role, *term) {
+                    notes.leaders.entry(term).or_default().entry(*node).or_insert(header.at);
+                }
+            }
+            Event::Node(node, NodeEvent::Died { .. }) => {
+                notes.deaths += 1;
+                notes.roles.remove(node);
+            }
+            Event::Node(_, NodeEvent::Paused) => notes.pauses += 1,
+            Event::Message(message, MessageEvent::Lost(_)) => {
+                notes.lost += u64::from(!is_heartbeat(message.kind));
+                notes.note_message(message.to, message.kind, |counts| counts.lost += 1);
+            }
+            Event::Message(message, MessageEvent::Duplicated { .. }) => {
+                notes.note_message(message.to, message.kind, |counts| counts.sent += 1);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
+        let mut notes = self.0.borrow_mut();
+        match measure {
+            Measure::Sent { message, .. } => notes.note_message(message.to, message.kind, |counts| counts.sent += 1),
+            Measure::Arrived { message } => notes.note_message(message.to, message.kind, |counts| counts.arrived += 1),
+            Measure::Leads { .. } | Measure::Packet { .. } | Measure::Closed { .. } | Measure::WallClock => {}
+        }
+    }
+
+    fn interests(&self) -> &'static [Interest] {
+        &[Interest::Measures]
+    }
+}
+
+impl RunNotes {
+    fn note_message(&mut self, to: NodeName, kind: &str, note: impl Fn(&mut DeliveryCounts)) {
+        // A node gets few types of messages, so a linear search is fast. Most comparisons end at the length of the
+        // text.
+        let of_node = self.messages.entry(to).or_default();
+        let known = of_node.iter().position(|(known, _)| known == kind);
+        let place = known.unwrap_or_else(|| {
+            let place = of_node.partition_point(|(known, _)| known.as_str() < kind);
+            of_node.insert(place, (kind.to_owned(), DeliveryCounts::default()));
+            place
+        });
+        note(&mut of_node[place].1);
+    }
+
+    /// Returns why the counts of messages are inconsistent, if they are. `under_way` is the number of messages that are
+    /// in flight or held.
+    pub fn miscounted_messages(&self, under_way: u64) -> Option<String> {
+        let mut left = 0;
+        for (to, kind, DeliveryCounts { sent, arrived, lost }) in self.counts() {
+            let gone = arrived + lost;
+            if gone > *sent {
+                return Some(format!(
+                    "{to} received {arrived} `{kind}` messages and {lost} more were lost, but only \
+                    {sent} were sent to it"
+                ));
+            }
+            left += sent - gone;
+        }
+        if left == under_way {
+            return None;
+        }
+        Some(format!("{left} sent messages were neither delivered nor lost, but {under_way} are in flight"))
+    }
+
+    fn counts(&self) -> impl Iterator<Item = (&NodeName, &String, &DeliveryCounts)> {
+        self.messages.iter().flat_map(|(to, kinds)| kinds.iter().map(move |(kind, counts)| (to, kind, counts)))
+    }
+
+    /// Returns the number of messages that were sent.
+    pub fn messages(&self) -> u64 {
+        self.counts().map(|(_, _, counts)| counts.sent).sum()
+    }
+
+    /// Returns the leaders of a term that had several, with the time at which the last of them began to lead.
+    pub fn rival_leaders(&self) -> Option<Problem> {
+        let (term, leaders) = self.leaders.iter().find(|(_, leaders)| leaders.len() > 1)?;
+        let at = leaders.values().max().copied();
+        let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} (from {at} s)")).collect();
+        Some(Problem { at, ..format!("{} were each leader in term {term}", leaders.join(" and ")).into() })
+    }
+
+    /// Returns the number of terms with a leader, and the number of servers that led.
+    pub fn leader_counts(&self) -> (usize, usize) {
+        let servers: BTreeSet<_> = self.leaders.values().flat_map(BTreeMap::keys).collect();
+        (self.leaders.len(), servers.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn notes(messages: &[(u64, u64, u64)]) -> RunNotes {
+        let counts = |(number, (sent, arrived, lost)): (u32, &(u64, u64, u64))| {
+            let counts = DeliveryCounts { sent: *sent, arrived: *arrived, lost: *lost };
+            (NodeName::server(number), vec![("write".to_owned(), counts)])
+        };
+        RunNotes { messages: (1..).zip(messages).map(counts).collect(), ..RunNotes::default() }
+    }
+
+    #[test]
+    fn a_message_neither_vanishes_nor_comes_from_nowhere() {
+        assert_eq!(notes(&[(5, 3, 1), (2, 2, 0)]).miscounted_messages(1), None);
+        let violation = notes(&[(5, 3, 1), (2, 3, 0)]).miscounted_messages(1).unwrap();
+        assert_eq!(violation, "s2 received 3 `write` messages and 0 more were lost, but only 2 were sent to it");
+        assert!(notes(&[(5, 3, 1)]).miscounted_messages(0).unwrap().starts_with("1 sent messages"));
+    }
+
+    #[test]
+    fn two_leaders_of_one_term_are_told() {
+        let one = |term, server, at| (term, BTreeMap::from([(NodeName::server(server), Time(at))]));
+        let mut notes = RunNotes { leaders: BTreeMap::from([one(1, 1, 5), one(2, 2, 9)]), ..RunNotes::default() };
+        assert_eq!((notes.rival_leaders(), notes.leader_counts()), (None, (2, 2)));
+        notes.leaders.entry(1).or_default().insert(NodeName::server(3), Time(1_000_000));
+        assert_eq!(
+            notes.rival_leaders().unwrap().text,
+            "s1 (from 0.000005 s) and s3 (from 1.000000 s) were each leader in term 1"
+        );
+    }
+}

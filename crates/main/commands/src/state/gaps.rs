@@ -1,0 +1,171 @@
+//! Collects what a run could not test. Every warning of a run passes through here, so no report can miss one.
+//!
+//! A [`RunWarning`] is also an event, and appears in transcripts. Any other gap is not, so golden files and trace hashes
+//! do not depend on it.
+
+use std::collections::BTreeSet;
+
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::gap::{Gap, Impact};
+use splitbrain_core::trace::{ScriptEvent, Sink};
+use splitbrain_core::wording::RunWarning;
+
+use crate::state::{Experiment, MessageTally};
+use splitbrain_orchestrator::RunError;
+
+/// The most gaps that an outcome lists. After that it only gets the first gap of each kind and impact.
+const MAX_GAPS: usize = 1_000;
+
+/// The gaps of a run.
+#[derive(Default)]
+pub struct GapLog {
+    /// Standard error, and the name of the script.
+    output: Option<(Sink, String)>,
+    /// In the order in which they were reported.
+    pub listed: Vec<Gap>,
+    known: BTreeSet<Gap>,
+    /// The gaps that wait for a later check, each with the number of checks before it.
+    pending: Vec<(Gap, u64)>,
+    /// The number of checks before the current command. A check may end before the gap that it has met is reported.
+    earlier_checks: u64,
+    /// The warnings and failures that are events. Notes follow only the first of equal ones.
+    pub(super) annotated: MessageTally,
+}
+
+impl GapLog {
+    /// Creates a log that prints gaps to `err`.
+    pub fn new(err: Sink, script_name: &str) -> Self {
+        Self { output: Some((err, script_name.to_owned())), ..Self::default() }
+    }
+
+    /// Returns an empty log with the same output.
+    pub fn for_next_attempt(&self) -> Self {
+        Self { output: self.output.clone(), ..Self::default() }
+    }
+
+    /// Forgets all gaps but the first `count`.
+    pub fn truncate(&mut self, count: usize) {
+        for gap in self.listed.drain(count..) {
+            self.known.remove(&gap);
+        }
+    }
+
+    /// Lists a gap, unless it is known or there are too many. Returns whether it did.
+    fn add(&mut self, gap: &Gap) -> bool {
+        let is_alike = |other: &Gap| (other.kind, other.impact) == (gap.kind, gap.impact);
+        let has_room = self.listed.len() < MAX_GAPS || !self.listed.iter().any(is_alike);
+        let is_new = has_room && self.known.insert(gap.clone());
+        if is_new {
+            self.listed.push(gap.clone());
+        }
+        is_new
+    }
+}
+
+/// Gaps that are not events.
+impl Experiment {
+    /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
+    pub fn error_output(&self) -> Option<&(Sink, String)> {
+        if self.cluster.trace.is_muted() { None } else { self.gaps.output.as_ref() }
+    }
+
+    /// Reports a gap, by default at the current command. A message that names servers is [rendered](Self::render).
+    pub fn report_gap(&mut self, mut gap: Gap) -> Result<(), RunError> {
+        gap.line = gap.line.or(self.current().map(|(line, _)| *line));
+        self.report_gaps([gap])
+    }
+
+    /// Reports gaps that do not belong to the current command.
+    pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
+        for gap in gaps {
+            if gap.impact == Impact::LaterChecks {
+                if self.gaps.pending.len() < MAX_GAPS {
+                    self.gaps.pending.push((gap, self.gaps.earlier_checks));
+                }
+            } else if self.gaps.add(&gap) {
+                self.cluster.trace.note_gap(&gap);
+                if let Some((err, script)) = self.error_output() {
+                    err.line(gap.in_script(script))?;
+                }
+                if let Some(line) = gap.line {
+                    self.print_origin(line, &gap.message, false)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the gaps that the cluster has found since the last call.
+    pub fn report_cluster_gaps(&mut self) -> Result<(), RunError> {
+        for gap in std::mem::take(&mut self.cluster.unreported_gaps) {
+            self.report_gap(gap)?;
+        }
+        Ok(())
+    }
+
+    /// Warns of the reports of sanitizers that no failure has shown.
+    pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
+        let gaps = self.settings.services.describe(|| self.cluster.conduct.sanitizers.take_gaps());
+        self.report_gaps(gaps)
+    }
+
+    /// Reports the pending gaps that a check has followed, at the end of a command.
+    pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
+        // Printed output counts as a check, because golden files are compared with it.
+        let checks = self.reports.checks.judgments() + self.reports.printed_outputs;
+        self.gaps.earlier_checks = checks;
+        let count = self.gaps.pending.partition_point(|(_, before)| *before < checks);
+        self.report_pending_gaps(count, Impact::Undecided)
+    }
+
+    /// Reports all remaining gaps, at the end of the run.
+    pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
+        self.report_sanitizer_gaps()?;
+        self.report_cluster_gaps()?;
+        self.report_checked_gaps()?;
+        let impact = if self.cluster.assertions.can_fail() { Impact::Undecided } else { Impact::Warning };
+        self.report_pending_gaps(self.gaps.pending.len(), impact)
+    }
+
+    fn report_pending_gaps(&mut self, count: usize, impact: Impact) -> Result<(), RunError> {
+        let mut gaps: Vec<_> = self.gaps.pending.drain(..count).map(|(gap, _)| gap).collect();
+        for gap in &mut gaps {
+            gap.impact = impact;
+        }
+        self.report_gaps(gaps)
+    }
+}
+
+/// Warnings that are events.
+impl Experiment {
+    /// Warns the user. The run continues.
+    pub fn warn(&mut self, warning: &RunWarning) -> Result<(), RunError> {
+        self.warn_with_details(warning, "")
+    }
+
+    /// Warns the user. Transcripts omit `details`, such as a line number or a line of a node's log.
+    pub fn warn_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
+        self.warn_at(self.current_line(), warning, details)
+    }
+
+    /// Warns of faults that had no effect, each at the line of the command that set it.
+    pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
+        for UnusedFault { line, warning } in faults {
+            self.warn_at(line, &warning, "")?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn warn_at(&mut self, line: usize, warning: &RunWarning, details: &str) -> Result<(), RunError> {
+        let display = &self.render(warning);
+        let message = if details.is_empty() { display.clone() } else { format!("{display}; {details}") };
+        let is_undecided = matches!(warning, RunWarning::Undecided(..));
+        let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
+        self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
+        self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
+        if self.gaps.annotated.add(line, &message) {
+            self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))?;
+        }
+        Ok(())
+    }
+}

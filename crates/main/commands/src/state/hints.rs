@@ -1,0 +1,193 @@
+//! Tells the user about bugs in a program that no check names, such as an exception in a thread.
+//!
+//! Each hint is reported once: below the next finding, or else as a gap. That is no event, so
+//! the transcript and the trace of a run that passes do not depend on hints.
+
+use std::collections::BTreeSet;
+
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
+use splitbrain_core::wire::supervisor::SpinLoop;
+
+use splitbrain_orchestrator::SimulatedCluster;
+
+/// The most different exceptions that are reported in a run.
+const MAX_EXCEPTIONS: usize = 3;
+/// The most findings for which hints are looked for. Each look reads the logs of all servers.
+const MAX_SCANS: usize = 10;
+/// The most stalls that are described below a finding.
+const MAX_STALLS: usize = 5;
+
+/// A hint about a bug in a program.
+struct Hint {
+    text: String,
+    /// The hint in brief, if it says why requests seem to have no answers.
+    cause: Option<String>,
+}
+
+/// Returns the hint for a node that has found a certificate not valid at its date.
+pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
+    format!(
+        "{node} reported a certificate that is not valid yet or has expired; the nodes' date starts at {}, so begin \
+         the script with `date YYYY-MM-DD`, naming a day after the certificate was made and before it expires",
+        cluster.start_date
+    )
+}
+
+fn after_comma(text: Option<&str>) -> String {
+    text.map(|text| format!(", {text}")).unwrap_or_default()
+}
+
+/// The hints that were reported.
+#[derive(Default)]
+pub struct Hints {
+    scans: usize,
+    told_exceptions: BTreeSet<String>,
+    told_loops: BTreeSet<SpinLoop>,
+    told_losses: BTreeSet<NodeName>,
+    has_told_answer: bool,
+    has_told_date: bool,
+    has_told_silence: bool,
+    has_told_stalls: bool,
+    has_told_storm: bool,
+}
+
+impl Hints {
+    /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
+    /// `certificate_error` is the node whose last command has rejected a certificate for its dates, if there is one.
+    pub fn for_finding(
+        &mut self,
+        cluster: &SimulatedCluster,
+        certificate_error: Option<NodeName>,
+    ) -> (String, Option<String>) {
+        self.scans += 1;
+        if self.scans > MAX_SCANS {
+            return (String::new(), None);
+        }
+        let mut hints = self.take_bug_hints(cluster);
+        hints.extend(self.take_parked_loops(cluster));
+        for (node, lost) in cluster.conduct.crash_losses.iter().filter(|(node, _)| self.told_losses.insert(**node)) {
+            hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
+        }
+        hints.extend(self.take_stalls(cluster).into_iter().map(|text| Hint { text, cause: None }));
+        hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
+        hints.extend(self.take_date(cluster, certificate_error).map(|text| Hint { text, cause: None }));
+        let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
+        (lines, hints.into_iter().find_map(|hint| hint.cause))
+    }
+
+    /// Returns the hints that no finding has shown, as warnings.
+    pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+        let mut gaps = self.take_urgent(cluster);
+        let hints = cluster.services.describe(|| self.take_bug_hints(cluster));
+        gaps.extend(hints.into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
+        gaps
+    }
+
+    /// Returns the last stalls, which may explain a race.
+    fn take_stalls(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
+        if self.has_told_stalls {
+            return Vec::new();
+        }
+        let (scripted, random) = (&cluster.stalls.scripted, cluster.stalls.random_count);
+        let last = scripted[scripted.len().saturating_sub(MAX_STALLS)..].iter();
+        let mut hints: Vec<_> = last.map(|(at, stall)| format!("at {at}, {} {stall}", stall.command.node)).collect();
+        if random > 0 {
+            let stalls = counted(random, "random stall");
+            hints.push(format!("this run had {stalls}; `master explore` finds those that matter"));
+        }
+        self.has_told_stalls = !hints.is_empty();
+        hints
+    }
+
+    /// Returns new warnings about a storm of messages, and about loops that were preempted in real time. They cannot wait,
+    /// because the run may never reach its end.
+    pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+        let mut gaps = Vec::new();
+        if let Some(storm) = &cluster.conduct.storm
+            && !std::mem::replace(&mut self.has_told_storm, true)
+        {
+            gaps.push(Gap::warning(GapKind::Other, cluster.services.describe(|| storm.with_hint())));
+        }
+        for (found, node) in &cluster.conduct.spin_loops {
+            // The attempt before had no preemption, so the user has not seen this warning.
+            if let SpinLoop::Preempted(place) = found
+                && !cluster.trace.is_muted()
+                && self.told_loops.insert(found.clone())
+            {
+                let mut hint = cluster.services.render(format_args!(
+                    "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
+                     loop block or sleep",
+                    after_comma(place.as_deref())
+                ));
+                if let Some(obstacle) = &cluster.attempts.obstacle {
+                    hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
+                }
+                gaps.push(Gap::warning(GapKind::HostFallback, hint));
+            }
+        }
+        gaps
+    }
+
+    fn take_bug_hints(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
+        let mut hints = Vec::new();
+        for (server, exception) in cluster.conduct.exceptions() {
+            if self.told_exceptions.len() < MAX_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
+                hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
+            }
+        }
+        if !self.has_told_answer
+            && let Some((text, body)) = cluster.conduct.unmatched_answer()
+        {
+            self.has_told_answer = true;
+            hints.push(Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) });
+        }
+        hints
+    }
+
+    /// Returns hints about the loops in which threads have been parked. Such a loop is correct if it ends.
+    fn take_parked_loops(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
+        let mut hints = Vec::new();
+        for (found, node) in &cluster.conduct.spin_loops {
+            if let SpinLoop::Parked(place) = found
+                && self.told_loops.insert(found.clone())
+            {
+                let text = format!("{node} has waited in a loop that never blocks{}", after_comma(place.as_deref()));
+                hints.push(Hint { cause: Some(text.clone()), text });
+            }
+        }
+        hints
+    }
+
+    /// Returns a hint about the date, if a command or a log says that a certificate is not valid at it.
+    fn take_date(&mut self, cluster: &SimulatedCluster, of_command: Option<NodeName>) -> Option<String> {
+        if self.has_told_date {
+            return None;
+        }
+        let node = of_command
+            .filter(|node| cluster.capabilities(*node).supervisor)
+            .or_else(|| cluster.node_with_certificate_error())?;
+        self.has_told_date = true;
+        Some(certificate_hint(cluster, node))
+    }
+
+    /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception or a loop
+    /// explains that.
+    fn take_silence(&mut self, cluster: &SimulatedCluster) -> Option<String> {
+        if self.has_told_silence || !self.told_exceptions.is_empty() || !self.told_loops.is_empty() {
+            return None;
+        }
+        let unready = cluster.unready_nodes();
+        // A node in lockstep has written `done` after each input, so it does flush.
+        let may_buffer = |(server, was_asked): &(NodeName, bool)| {
+            cluster.runs_foreign_program(*server) && (*was_asked || unready.contains(server))
+        };
+        let silent = cluster.conduct.silent_servers().filter(may_buffer);
+        let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
+        if silent.is_empty() {
+            return None;
+        }
+        self.has_told_silence = true;
+        Some(format!("received no message from {}; is standard output flushed after each line?", silent.join(" ")))
+    }
+}

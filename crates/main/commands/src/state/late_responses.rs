@@ -1,0 +1,83 @@
+//! Notices that `expect outputs equal` has passed on the beginnings of responses whose rests differ.
+//!
+//! The check itself does not wait longer, because that would move all later times in the transcripts of correct programs.
+
+use splitbrain_core::base::{NodeName, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+
+use crate::state::Experiment;
+use crate::state::compared_outputs::{ComparedOutput, ComparedOutputs};
+use splitbrain_orchestrator::RunError;
+
+impl Experiment {
+    /// Starts to follow the responses that the current command has found equal.
+    pub fn watch_outputs(&mut self, names: &[NodeName]) -> Result<(), RunError> {
+        self.recheck_outputs()?;
+        let mut servers = Vec::new();
+        for &server in names {
+            let Some(output) = self.cluster.console_output(server)?.filter(|it| it.has_had_input()) else {
+                return Ok(());
+            };
+            let end = output.all().end;
+            servers.push(ComparedOutput { server, checked_end: end, end, response: output.response() });
+        }
+        let was_early = names.iter().any(|server| self.cluster.is_handling_line(*server));
+        self.compared_outputs =
+            Some(ComparedOutputs { line: self.current_line(), at: self.cluster.now(), servers, was_early });
+        Ok(())
+    }
+
+    /// Returns how long to wait for the responses, if a program is still at work on one.
+    pub fn deadline_of_compared_outputs(&self) -> Option<Time> {
+        let compared = self.compared_outputs.as_ref()?;
+        let is_at_work = compared.servers.iter().any(|it| self.cluster.is_handling_line(it.server));
+        is_at_work.then_some(compared.at + limits::CONSOLE_READ)
+    }
+
+    /// Takes in the output of the last event, unless it comes too late to be part of a response.
+    pub fn follow_compared_outputs(&mut self) -> Result<(), RunError> {
+        let Some(&ComparedOutputs { at, was_early, .. }) = self.compared_outputs.as_ref() else { return Ok(()) };
+        if self.cluster.now() > at + if was_early { limits::CONSOLE_READ } else { limits::CONSOLE_RESPONSE } {
+            return self.recheck_outputs();
+        }
+        self.read_compared_outputs()?;
+        if was_early && self.deadline_of_compared_outputs().is_none() {
+            self.recheck_outputs()?;
+        }
+        Ok(())
+    }
+
+    /// Stops following the responses, and reports a gap if they differ now or are unfinished.
+    pub fn recheck_outputs(&mut self) -> Result<(), RunError> {
+        let is_unfinished = self.deadline_of_compared_outputs().is_some();
+        let Some(ComparedOutputs { line, servers, was_early, .. }) = self.compared_outputs.take() else {
+            return Ok(());
+        };
+        // What only some idle servers print later is more likely a log line than the rest of a response.
+        let is_continued = was_early || servers.iter().all(|it| it.end > it.checked_end);
+        let longest = servers.iter().map(|it| it.response.as_str()).max_by_key(|it| it.len()).unwrap_or_default();
+        let agrees = |it: &ComparedOutput| it.response == longest || is_unfinished && longest.starts_with(&it.response);
+        let (impact, what) = if is_continued && !servers.iter().all(agrees) {
+            // Idle servers may just have printed periodic log lines.
+            let impact = if was_early { Impact::Undecided } else { Impact::Warning };
+            (impact, "the servers printed different lines right after `expect outputs equal`")
+        } else if is_unfinished {
+            (Impact::Warning, "a server had not finished its response at `expect outputs equal`")
+        } else {
+            return Ok(());
+        };
+        let gap = Gap::new(GapKind::Inconclusive, impact, format!("{what}; put a `wait` before the check"));
+        self.report_gap(gap.at(line))
+    }
+
+    fn read_compared_outputs(&mut self) -> Result<(), RunError> {
+        for compared in self.compared_outputs.iter_mut().flat_map(|it| &mut it.servers) {
+            if let Some(output) = self.cluster.console_output(compared.server)?
+                && output.all().end != compared.end
+            {
+                (compared.end, compared.response) = (output.all().end, output.response());
+            }
+        }
+        Ok(())
+    }
+}

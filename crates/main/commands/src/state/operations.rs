@@ -1,0 +1,149 @@
+//! Pending operations of clients. The node protocol allows a client one operation at a time, so later ones wait here.
+//!
+//! A command that submits an operation gets an [`OperationTicket`], and takes the answer with it later.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::store::{Operation, WrittenValues};
+use splitbrain_core::wire::Completion;
+
+use crate::state::StartedCommands;
+use splitbrain_orchestrator::{OperationId, RunError, SentMessages, SimulatedCluster};
+
+/// An operation of a client, with the command that asked for it.
+#[derive(Clone, Debug)]
+pub struct OperationCommand {
+    pub client: NodeName,
+    pub operation: Operation,
+    /// The line number of the command in the script.
+    pub line: usize,
+    /// The command in canonical form.
+    pub text: String,
+    /// Whether the command was typed at the console of the client. The answer is then printed in another form.
+    pub is_at_console: bool,
+}
+
+impl OperationCommand {
+    /// Returns whether the operation is a `get`.
+    pub fn is_get(&self) -> bool {
+        matches!(self.operation, Operation::Get { .. })
+    }
+}
+
+/// Identifies a submitted operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OperationTicket {
+    number: u64,
+    client: NodeName,
+}
+
+/// An operation that `async` started.
+#[derive(Clone, Debug)]
+pub enum NamedOperation {
+    Pending(OperationTicket, OperationCommand),
+    /// `await` has printed this answer.
+    Awaited(Completion),
+    /// Commands at nodes.
+    AtNodes(StartedCommands),
+    /// `await` has printed what these commands have printed.
+    AwaitedAtNodes,
+}
+
+/// The operations of clients that wait or are executed, and the answers that no command has taken yet.
+#[derive(Debug, Default)]
+pub struct PendingOperations {
+    submitted: u64,
+    clients: BTreeMap<NodeName, ClientQueue>,
+    completed: BTreeMap<OperationTicket, Completion>,
+    /// For each name from `async`, the messages that had been sent when its operation began, if a check needs them.
+    pub earlier_messages: BTreeMap<String, SentMessages>,
+    /// The keys and values of successful writes. If an operation fails, they show whether the script confuses values
+    /// that look alike, such as `1` and `'1'`.
+    pub written: WrittenValues,
+    /// Operations that `async` started, by their names.
+    pub named: BTreeMap<String, NamedOperation>,
+    /// The names of operations that `expect not answered` found unanswered, as the script expected.
+    pub expected_unanswered: BTreeSet<String>,
+}
+
+/// The operation that a client executes, and those that wait for it.
+#[derive(Debug)]
+struct ClientQueue {
+    current: (OperationTicket, OperationId),
+    waiting: VecDeque<(OperationTicket, Operation)>,
+}
+
+impl PendingOperations {
+    /// Submits an operation. It starts at once, or when the earlier ones of its client have ended. `limit` counts from
+    /// its start.
+    pub fn submit(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        client: NodeName,
+        operation: Operation,
+        limit: Span,
+    ) -> Result<OperationTicket, RunError> {
+        self.submitted += 1;
+        let ticket = OperationTicket { number: self.submitted, client };
+        match self.clients.get_mut(&client) {
+            Some(queue) => queue.waiting.push_back((ticket, operation)),
+            None => {
+                let current = (ticket, cluster.invoke(client, operation, limit)?);
+                self.clients.insert(client, ClientQueue { current, waiting: VecDeque::new() });
+            }
+        }
+        Ok(ticket)
+    }
+
+    /// Collects the answers that have arrived, and starts the next operations of those clients. Returns whether there
+    /// were any.
+    pub fn collect(&mut self, cluster: &mut SimulatedCluster, limit: Span) -> Result<bool, RunError> {
+        if !cluster.has_completions() {
+            return Ok(false);
+        }
+        let before = self.completed.len();
+        let mut idle = Vec::new();
+        for (&client, queue) in &mut self.clients {
+            // An operation can end in the same step in which it starts, and so can the next one.
+            while let Some(completion) = cluster.take_completion(queue.current.1)? {
+                self.completed.insert(queue.current.0, completion);
+                let Some((ticket, operation)) = queue.waiting.pop_front() else {
+                    idle.push(client);
+                    break;
+                };
+                queue.current = (ticket, cluster.invoke(client, operation, limit)?);
+            }
+        }
+        for client in idle {
+            self.clients.remove(&client);
+        }
+        Ok(self.completed.len() > before)
+    }
+
+    /// Returns the answer to an operation, if it has arrived and no command has taken it.
+    pub fn answer(&self, ticket: OperationTicket) -> Option<&Completion> {
+        self.completed.get(&ticket)
+    }
+
+    /// Takes the answer to an operation, if it has arrived.
+    pub fn take_answer(&mut self, ticket: OperationTicket) -> Option<Completion> {
+        self.completed.remove(&ticket)
+    }
+
+    /// Returns the operation that the client of a pending operation executes now: that one, or an earlier one.
+    pub fn current_of(&self, ticket: OperationTicket) -> OperationId {
+        self.clients.get(&ticket.client).expect("it is under way or waits").current.1
+    }
+
+    /// Returns whether a client executes an operation.
+    pub fn is_busy(&self, client: NodeName) -> bool {
+        self.clients.contains_key(&client)
+    }
+
+    /// Returns the last pending operation of the first client that has any.
+    pub fn last_of_first_client(&self) -> Option<OperationTicket> {
+        let queue = self.clients.values().next()?;
+        Some(queue.waiting.back().map_or(queue.current.0, |(ticket, _)| *ticket))
+    }
+}

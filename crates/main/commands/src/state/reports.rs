@@ -1,0 +1,415 @@
+//! Records the output and findings of commands, each for the command that caused it.
+//!
+//! A command may be interrupted: by a `when` command whose condition comes true, or by a wrong answer to a workload.
+//! Reports during the interruption belong to the other command.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::ledger::chain::verify;
+use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
+use splitbrain_core::wire::{Completion, printed};
+use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
+use splitbrain_script::Phase;
+
+use crate::state::checks::CheckLog;
+use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
+use splitbrain_orchestrator::RunError;
+use splitbrain_proxy::FaultId;
+
+/// A command, by its line number and its text.
+pub type CommandName = (usize, String);
+
+/// The reports of the current command, and the results of all commands so far.
+#[derive(Debug, Default)]
+pub struct Reports {
+    /// The current command. `None` at the end of the run.
+    current: Option<CommandName>,
+    /// Set while a command after `!` is executed.
+    pub expected_failure: Option<ExpectedFailure>,
+    /// Whether a command has failed since this was last reset. `must` checks it.
+    pub has_failed: bool,
+    /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
+    /// output is kept back.
+    pub buffer: Option<Vec<BufferedOutput>>,
+    /// How many lines and snapshots commands have printed.
+    pub printed_outputs: u64,
+    pub findings: Vec<ScriptFinding>,
+    pub checks: CheckLog,
+    /// The names of the checks of `verify`, and of the workloads, that have held.
+    pub passed_checks: BTreeSet<&'static str>,
+    /// How many workloads were undecided only because no write was acknowledged.
+    pub unacknowledged_workloads: u64,
+    /// How many commands have failed because of a crash at a call.
+    pub failures_excused_by_crash: u64,
+    /// The names of the workloads whose kinds of requests servers have got, from any command.
+    pub tested_workloads: BTreeSet<&'static str>,
+    /// The lines of operations that were not answered in time although the script did not expect that.
+    pub unanswered: Vec<usize>,
+    /// Whether a command has checked the answers of clients.
+    pub has_judged_answers: bool,
+}
+
+/// One piece of output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommandOutput {
+    /// A line on standard output.
+    Printed(String),
+    /// A line in the transcript only.
+    Transcribed(String),
+    /// The state of servers.
+    Snapshot {
+        /// The line number of the command in the script.
+        line: usize,
+        name: String,
+        text: String,
+    },
+}
+
+impl CommandOutput {
+    /// Returns the trace event that records this output.
+    pub fn event(&self) -> ScriptEvent<'_> {
+        match self {
+            Self::Printed(text) => ScriptEvent::Printed { text },
+            Self::Transcribed(text) => ScriptEvent::Answered { text },
+            Self::Snapshot { line, name, text } => ScriptEvent::Snapshot { line: *line, name, text },
+        }
+    }
+}
+
+/// A finding of a check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Default)]
+pub struct ScriptFinding {
+    /// The name of the check: one of `verify`, a workload, or a command.
+    pub check: String,
+    /// The kind of the finding.
+    pub kind: FailureKind,
+    /// What has happened to a program, if that is the finding.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<ProgramFailure>,
+    /// The frozen name of what is broken, which a search reports as the kind of its flaw.
+    pub identifier: String,
+    /// Why requests seem to have no answers, if the programs have shown that.
+    pub cause: Option<String>,
+    /// The line of the script.
+    pub line: usize,
+    /// The note that names the included file or the round of the command.
+    #[serde(skip)]
+    pub origin: Option<String>,
+    /// What is wrong, in one line.
+    pub text: String,
+    /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
+    pub evidence: Vec<String>,
+    /// The [summary](Problem::summary) of the first problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+}
+
+/// A failure of a program with a network. Traces are frozen, and have these as [`FailureKind::Command`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProgramFailure {
+    /// It has exited unexpectedly.
+    Exited,
+    /// It has not become ready.
+    NotReady,
+}
+
+/// A failure that is about to be reported.
+pub struct FailureReport<'r> {
+    /// The name of the check: one of `verify`, a workload, or a command.
+    pub check: &'r str,
+    pub kind: FailureKind,
+    /// The [rendered](Experiment::render) message for people: one line, followed by indented evidence.
+    pub text: String,
+    /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
+    pub frozen: String,
+    /// The problems that the message describes.
+    pub problems: &'r [Problem],
+}
+
+/// Writes the finding as on standard error, where each line of evidence begins with two spaces.
+impl fmt::Display for ScriptFinding {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)?;
+        for line in &self.evidence {
+            write!(formatter, "\n  {line}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Output of a line of a `par` block, kept until it is that line's turn.
+#[derive(Debug)]
+pub enum BufferedOutput {
+    Output(CommandOutput),
+    /// The answer to an operation that the line has started. It may still have to be awaited.
+    Answer(OperationTicket, OperationCommand),
+    /// What commands at nodes print, which may still run.
+    AtNodes(StartedCommands),
+}
+
+/// A command after `!`, which must fail, while it is executed.
+#[derive(Debug, Default)]
+pub struct ExpectedFailure {
+    pub phase: Phase,
+    pub has_failed: bool,
+    /// The first lines of its output.
+    pub shown: Vec<String>,
+    /// How many lines of output it had.
+    pub lines: usize,
+}
+
+/// The current command.
+impl Experiment {
+    /// Returns the command that is executed, or `None` at the end of the run.
+    pub fn current(&self) -> Option<&CommandName> {
+        self.reports.current.as_ref()
+    }
+
+    /// Returns the line of the command that is executed, or 0 at the end of the run.
+    pub fn current_line(&self) -> usize {
+        self.current().map_or(0, |(line, _)| *line)
+    }
+
+    /// Makes another command the current one. Returns the one before.
+    pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
+        if !self.cluster.hides_position {
+            self.cluster.interruption.waits().note_line(command.as_ref().map_or(0, |(line, _)| *line));
+        }
+        std::mem::replace(&mut self.reports.current, command)
+    }
+
+    /// Interrupts the current command for another one. Failures of the other command do not count for a `!` before the
+    /// interrupted one.
+    pub fn on_behalf_of<T>(
+        &mut self,
+        command: Option<CommandName>,
+        act: impl FnOnce(&mut Self) -> Result<T, RunError>,
+    ) -> Result<T, RunError> {
+        let interrupted = self.set_current(command);
+        let failures = (self.reports.expected_failure.take(), self.reports.has_failed);
+        // After an error the other command stays the current one, so that the message names it.
+        let result = act(self)?;
+        self.set_current(interrupted);
+        (self.reports.expected_failure, self.reports.has_failed) = failures;
+        Ok(result)
+    }
+
+    /// Returns whether the current command must fail.
+    pub fn expects_failure(&self) -> bool {
+        self.reports.expected_failure.is_some()
+    }
+
+    /// Returns whether the current command must fail and takes no time. Everything that happens now is then its effect.
+    pub fn expects_failure_now(&self) -> bool {
+        self.reports.expected_failure.as_ref().is_some_and(|expected| expected.phase == Phase::Step)
+    }
+}
+
+/// Output.
+impl Experiment {
+    /// Renders a message for people, in which nodes have their service names: `render(format_args!("{node} is down"))`.
+    pub fn render(&self, message: impl fmt::Display) -> String {
+        self.settings.services.render(message)
+    }
+
+    /// Prints a line on standard output. Control characters are escaped: otherwise a value that a user's own program
+    /// sends could forge lines of a transcript.
+    pub fn print(&mut self, text: &str) -> Result<(), RunError> {
+        self.output(CommandOutput::Printed(printed::on_one_line(text).into_owned()))
+    }
+
+    /// Adds a line to the transcript, not to standard output.
+    pub fn transcribe(&mut self, text: &str) -> Result<(), RunError> {
+        self.output(CommandOutput::Transcribed(text.to_owned()))
+    }
+
+    /// Records output of a command: at once, or for a line of a `par` block when its turn comes. The output of a
+    /// command that must fail goes to the transcript only.
+    pub fn output(&mut self, output: CommandOutput) -> Result<(), RunError> {
+        self.reports.printed_outputs += u64::from(!matches!(output, CommandOutput::Transcribed(_)));
+        let output = match (&mut self.reports.expected_failure, output) {
+            (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
+                failure.lines += 1;
+                if failure.lines <= limits::STATE_LINES_SHOWN {
+                    failure.shown.push(text.clone());
+                }
+                CommandOutput::Transcribed(text)
+            }
+            (_, output) => output,
+        };
+        match &mut self.reports.buffer {
+            Some(buffer) => {
+                buffer.push(BufferedOutput::Output(output));
+                Ok(())
+            }
+            None => self.cluster.record(output.event()),
+        }
+    }
+
+    /// Warns that the current command is not executed. If it must fail, this counts as its failure instead.
+    pub fn refuse(&mut self, warning: &RunWarning) -> Result<(), RunError> {
+        self.refuse_with_details(warning, "")
+    }
+
+    /// [Refuses](Self::refuse) the current command. Transcripts omit `details`.
+    pub fn refuse_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
+        self.note_failure();
+        if self.expects_failure() {
+            self.fail_as_expected(|| warning.frozen())
+        } else {
+            self.warn_with_details(warning, details)
+        }
+    }
+
+    /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
+    /// effect, which would say the same again.
+    pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
+        self.cluster.switch.registry.note_effect(fault);
+        self.refuse(warning)
+    }
+
+    /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
+    /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
+    pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
+        if let CommandFailure::WritesNotReported(server) = failure {
+            self.cluster.check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
+        }
+        let kind = match failure {
+            CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
+                if why.has_different_states() =>
+            {
+                FailureKind::Divergence { difference: self.render(why) }
+            }
+            _ => FailureKind::Command,
+        };
+        if self.is_explained_by_early_crash(failure) {
+            self.reports.failures_excused_by_crash += 1;
+            return self.fail_as_expected(|| failure.frozen());
+        }
+        if self.expects_failure() {
+            self.node_commands.certificate_error = None;
+            return self.fail_as_expected(|| failure.frozen());
+        }
+        let text = self.render(failure);
+        let frozen = failure.frozen();
+        let program = match failure {
+            CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
+            CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
+            _ => None,
+        };
+        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
+    }
+
+    /// Returns whether a server is down after a crash at a call, and that can cause this failure.
+    pub(super) fn is_explained_by_early_crash(&self, failure: &CommandFailure) -> bool {
+        // An `exec` is excused by the time at which it ended, which may be long before its failure is reported.
+        let is_never_excused = matches!(
+            failure,
+            CommandFailure::ExecFailed(..)
+                | CommandFailure::ExecTimedOut(..)
+                | CommandFailure::ExecNodeDied(..)
+                | CommandFailure::UnexpectedExit(..)
+                | CommandFailure::ExitAfterInput(..)
+                | CommandFailure::CrashDuringShutdown(..)
+                | CommandFailure::AssertionFailed(..)
+                | CommandFailure::WritesNotReported(_)
+                | CommandFailure::OnlyForSupervised(..)
+                | CommandFailure::OutputsNotKnown(_)
+                | CommandFailure::FlipWithoutFile(_)
+        );
+        self.cluster.has_crashed_early() && !is_never_excused
+    }
+
+    /// [Reports](Self::report_finding) a finding that consists of one problem.
+    pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
+        let (check, text) = (&self.current_name(), problem.text.clone());
+        let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
+        self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] }, None)
+    }
+
+    fn current_name(&self) -> String {
+        self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
+    }
+
+    /// [Reports](Self::report_finding) a finding of any kind.
+    pub fn report(&mut self, report: FailureReport<'_>, program: Option<ProgramFailure>) -> Result<(), RunError> {
+        let FailureReport { check, kind, text, frozen, problems } = report;
+        let certificate_error = self.node_commands.certificate_error.take();
+        if self.expects_failure() {
+            return self.fail_as_expected(|| frozen);
+        }
+        let services = &self.settings.services;
+        let text = services.describe(|| self.cluster.conduct.sanitizers.explain(&text));
+        let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
+        let text = &(text + &hints);
+        let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];
+        let line = self.current_line();
+        let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
+        let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
+        let (check, first) = (check.to_owned(), first.to_owned());
+        let summary = problems.first().and_then(|problem| problem.summary.clone());
+        let identifier = identifier_of(&frozen);
+        let finding = ScriptFinding {
+            check,
+            kind: kind.clone(),
+            program,
+            identifier,
+            cause,
+            line,
+            origin: self.origin_note(),
+            text: first,
+            evidence,
+            summary,
+        };
+        self.reports.findings.push(finding);
+        self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
+        if self.gaps.annotated.add(line, text) {
+            self.print_origin(line, text, false)?;
+            self.print_stacks(text, program == Some(ProgramFailure::NotReady));
+        }
+        Ok(())
+    }
+
+    /// Reports a finding if the blockchain of a server is broken.
+    pub fn verify_chain(&mut self, server: NodeName, blocks: &[BlockRecord]) -> Result<(), RunError> {
+        match verify(blocks) {
+            Ok(()) => Ok(()),
+            Err(violation) => self.report_finding(&CommandFailure::BrokenChain(server, violation.to_string())),
+        }
+    }
+
+    /// Notes that the current command failed, as it must. The transcript shows how, so the text must be frozen.
+    pub fn fail_as_expected(&mut self, frozen: impl FnOnce() -> String) -> Result<(), RunError> {
+        self.note_failure();
+        for line in self.settings.services.in_transcript(frozen).lines() {
+            self.transcribe(line)?;
+        }
+        Ok(())
+    }
+
+    /// Notes that the current command failed. This has no effect unless the command follows `!` or `must`.
+    pub fn note_failure(&mut self) {
+        self.reports.has_failed = true;
+        if let Some(expected) = &mut self.reports.expected_failure {
+            expected.has_failed = true;
+        }
+    }
+
+    /// Counts an operation that was not answered in time, unless it must fail.
+    pub fn note_completion(&mut self, command: &OperationCommand, completion: &Completion) {
+        if !completion.is_answered() {
+            self.note_unanswered(command.line);
+        }
+    }
+
+    /// Counts a request of this line that was not answered in time, unless it must fail.
+    pub fn note_unanswered(&mut self, line: usize) {
+        if !self.expects_failure() {
+            self.reports.unanswered.push(line);
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Decides whether servers serve a workload: whether its reads and its writes succeed.
+
+use std::collections::BTreeSet;
+use std::fmt::{self, Display, Formatter};
+
+use splitbrain_checker::history::{Call, CallOutcome};
+use splitbrain_core::base::NodeName;
+
+use crate::state::workload::WorkloadRun;
+
+/// After this many requests without a read, or without a write, a workload is taken to have none.
+const SAMPLE: usize = 32;
+
+/// The requests that each server must serve. For the others, one server is enough.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EachServes {
+    /// Every server responds, but may reject requests.
+    Responses,
+    /// Replicas serve reads, and only some servers take writes.
+    Reads,
+    /// Every server serves reads and writes.
+    All,
+}
+
+impl EachServes {
+    /// All values, the weakest first.
+    pub const VALUES: [Self; 3] = [Self::Responses, Self::Reads, Self::All];
+
+    /// Returns the word in scripts.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Responses => "responds",
+            Self::Reads => "reads",
+            Self::All => "all",
+        }
+    }
+}
+
+/// The service that is expected of some servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ServiceGoal {
+    /// `None` for all servers of the workload.
+    pub servers: Option<Vec<NodeName>>,
+    /// `None` if one server is enough for any request.
+    pub each: Option<EachServes>,
+}
+
+/// Requests that have not succeeded yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MissingService {
+    /// `None` for a response of any kind.
+    pub is_read: Option<bool>,
+    /// `None` if no server has served them.
+    pub server: Option<NodeName>,
+}
+
+impl Display for MissingService {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let what = match self.is_read {
+            Some(true) => "no read succeeded",
+            Some(false) => "no write succeeded",
+            None => "no request was served or rejected",
+        };
+        match self.server {
+            Some(server) => write!(f, "{what} on {server}"),
+            None => write!(f, "{what} on any server"),
+        }
+    }
+}
+
+impl WorkloadRun {
+    fn is_read(&self, call: &Call) -> bool {
+        let steps = call.body()["txn"].as_array();
+        self.workload.changes_nothing(call.body()) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
+    }
+
+    /// Returns the servers that get requests before the final ones.
+    pub fn servers(&self) -> BTreeSet<NodeName> {
+        self.clients[..self.pace.clients].iter().map(|client| client.server).collect()
+    }
+
+    /// Returns the servers at which a read, or else a write, has succeeded among `operations[first..]`.
+    pub fn serving(&self, first: usize, is_read: bool) -> BTreeSet<NodeName> {
+        self.served(first, is_read).map(Call::asked).collect()
+    }
+
+    /// Returns the reads, or else the writes, that have succeeded among `operations[first..]`.
+    pub fn served(&self, first: usize, is_read: bool) -> impl Iterator<Item = &Call> {
+        self.operations.iter().skip(first).filter(move |call| {
+            // A server that cannot write may still refuse a compare-and-set.
+            let is_served = if is_read { call.shows_state() } else { call.succeeded().is_some() };
+            is_served && self.is_read(call) == is_read
+        })
+    }
+
+    /// Returns what `operations[first..]` lack for a goal, writes first.
+    pub fn missing_service(&self, first: usize, goal: &ServiceGoal) -> Vec<MissingService> {
+        let servers = goal.servers.clone().map_or_else(|| self.servers(), BTreeSet::from_iter);
+        let mut missing = Vec::new();
+        for is_read in [false, true] {
+            let is_sent = self.operations.iter().any(|call| self.is_read(call) == is_read);
+            if !is_sent && self.operations.len() >= SAMPLE {
+                continue;
+            }
+            let serving = self.serving(first, is_read);
+            if serving.is_disjoint(&servers) {
+                missing.push(MissingService { is_read: Some(is_read), server: None });
+            } else if goal.each == Some(EachServes::All) || goal.each == Some(EachServes::Reads) && is_read {
+                missing.extend(
+                    servers.difference(&serving).map(|it| MissingService { is_read: Some(is_read), server: Some(*it) }),
+                );
+            }
+        }
+        if goal.each == Some(EachServes::Responses) {
+            let responds = |server| {
+                self.operations
+                    .iter()
+                    .skip(first)
+                    .any(|call| call.asked() == server && call.outcome != CallOutcome::Unknown)
+            };
+            missing.extend(
+                servers
+                    .iter()
+                    .filter(|it| !responds(**it))
+                    .map(|it| MissingService { is_read: None, server: Some(*it) }),
+            );
+        }
+        missing
+    }
+}

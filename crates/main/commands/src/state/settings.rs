@@ -1,0 +1,114 @@
+//! The settings of a run: its seed, its protocols, and how nodes are started.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::{NamedServices, NodeName, Span, limits};
+use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+
+use splitbrain_orchestrator::{CrashAtCall, ServerProgram};
+
+/// The seed if neither the command line nor the script chooses one.
+pub const DEFAULT_SEED: u64 = 1;
+
+/// How many message delays a default timeout allows for.
+pub const DELAYS_IN_A_TIMEOUT: u64 = 6;
+
+/// The settings of a run. The command line takes precedence over the script.
+#[derive(Default)]
+pub struct Settings {
+    /// The seed of the command line.
+    pub chosen_seed: Option<u64>,
+    /// The line of the `date` command, until the user is warned of a server that ignores it.
+    pub date_line: Option<usize>,
+    /// The protocol of the command line.
+    chosen_protocol: Option<&'static Protocol>,
+    pub server_program: ServerProgram,
+    /// The protocols that the script is for. Servers run the first one, unless `run` chose a program.
+    pub protocols: Vec<&'static Protocol>,
+    pub protocol_options: ProtocolOptions,
+    /// The command of `role`, for programs that use TCP or UDP. It exits with 0 at the server that leads.
+    pub leader_command: Option<Vec<String>>,
+    /// The option `of` of `role`: the servers that have a leader and a majority.
+    pub role_servers: Option<Vec<NodeName>>,
+    /// The servers that the script joins. At the prompt, those of later commands are not known yet.
+    pub members: BTreeSet<NodeName>,
+    /// The clients that the script joins. At the prompt, those of later commands are not known yet.
+    pub clients: BTreeSet<NodeName>,
+    /// The services that the script names. At the prompt, those of later commands are not known yet.
+    pub services: NamedServices,
+    /// Whether a command will check the run, so that evidence must be collected from the beginning.
+    pub wants_evidence: bool,
+    /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
+    pub compares_outputs: bool,
+    /// Whether a command counts messages, so that they must be counted from the beginning.
+    pub counts_messages: bool,
+    /// Whether a command counts messages since an operation, so that each `async` must keep the counts.
+    pub counts_since_operations: bool,
+    /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
+    pub promises: BTreeMap<&'static str, bool>,
+    /// The option `timeout` of `cluster`.
+    pub timeout: Option<Span>,
+    /// The largest delay of a link that a command has set, or that timeouts must allow for from the beginning.
+    pub largest_link_delay: Span,
+    /// The longest time that a sync takes once a command has slowed the disk.
+    pub largest_disk_delay: Span,
+    /// Whether a command can crash a server or give its disk a fault, so that supervisors must log unsynced changes.
+    pub wants_disks: bool,
+    /// Whether a command can make reads fail, so that supervisors must intercept them.
+    pub may_fail_reads: bool,
+    /// The `crash S at call N` commands that the cluster does not know yet.
+    pub crashes_at_calls: Vec<CrashAtCall>,
+}
+
+impl Settings {
+    /// Returns whether a server can be the leader, a follower, or part of a majority.
+    pub fn has_role(&self, server: NodeName) -> bool {
+        self.role_servers.as_ref().is_none_or(|servers| servers.contains(&server))
+    }
+
+    /// Returns the default settings, with the seed and the protocol of the command line.
+    pub fn new(seed: Option<u64>, protocol: Option<&'static Protocol>) -> Self {
+        let first = protocol.unwrap_or(&PROTOCOLS[0]);
+        let (server_program, protocols) = (ServerProgram::Protocol(first), vec![first]);
+        Self { chosen_seed: seed, chosen_protocol: protocol, server_program, protocols, ..Self::default() }
+    }
+
+    /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line has one.
+    pub fn set_protocols(&mut self, listed: &[&'static Protocol]) {
+        if let (None, [first, ..]) = (self.chosen_protocol, listed) {
+            self.server_program = ServerProgram::Protocol(first);
+            self.protocols = listed.to_vec();
+        }
+    }
+
+    /// Returns whether servers run a machine of a user of the library, which `master` cannot run.
+    pub fn has_own_machine(&self) -> bool {
+        matches!(self.server_program, ServerProgram::Protocol(protocol) if Protocol::named(protocol.name).is_none())
+    }
+
+    /// Returns the largest known delay of a message. It includes the delay of a sync, because a server may have to sync
+    /// before it sends a message. Time limits are derived from it, so it is at least what `timeout` allows for.
+    pub fn largest_delay(&self) -> Span {
+        let allowed = Span(self.timeout.unwrap_or_default().0 / DELAYS_IN_A_TIMEOUT);
+        allowed.max(self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay)
+    }
+
+    /// Explains why a leader is replaced late, if delays have lengthened the timeouts.
+    pub fn timeout_hint(&self) -> Option<String> {
+        let (actual, usual) = (self.timeouts().election, Timeouts::for_delay(Span(0)).election);
+        (self.timeout.is_none() && actual > usual).then(|| {
+            format!(
+                "\n  the script's delays have raised the election timeout to {actual}; give `cluster` `timeout={usual}`"
+            )
+        })
+    }
+
+    /// Returns the timeouts of a node that starts now.
+    pub fn timeouts(&self) -> Timeouts {
+        match self.timeout {
+            Some(timeout) => Timeouts { retry: timeout, election: timeout },
+            None => Timeouts::for_delay(self.largest_delay()),
+        }
+    }
+}

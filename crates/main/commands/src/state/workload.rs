@@ -1,0 +1,450 @@
+//! Executes a workload: sends its requests to servers as time passes, and takes their answers.
+//!
+//! Requests begin at random intervals as long as a client is free, even if earlier requests have no answer yet.
+//! `execution.rs` calls [`WorkloadRun::act`] after each event, and stops time at [`WorkloadRun::next_due`].
+//!
+//! Deliberately missing: the end of a workload, which takes time. It is in `commands/workloads.rs`.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use serde_json::Value as Json;
+use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
+use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
+use splitbrain_core::base::{Draw, NodeName, Rng, Span, Time};
+use splitbrain_core::gateway::SERVER_FIELD;
+use splitbrain_core::trace::{Problem, WorkloadTag};
+use splitbrain_core::wire::ErrorCode;
+
+use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+
+/// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
+/// repeats its error.
+const WRONG_ANSWERS_SHOWN: u64 = 3;
+
+/// The requests of clients that the master itself runs: workloads and `call`.
+#[derive(Default)]
+pub struct Workloads {
+    /// The workload that is running.
+    pub running: Option<WorkloadRun>,
+    /// The number of workloads that were started.
+    pub started: u64,
+    /// The last workload that has ended.
+    pub finished: Option<FinishedWorkload>,
+    /// The requests of `call` and of workloads that have ended. The running workload must know them, because servers
+    /// may still hold what they wrote.
+    pub other_calls: Vec<Call>,
+    /// The client that sends the requests of `call`. `None` before the first one.
+    pub caller: Option<NodeName>,
+    /// The number of requests that `caller` has sent.
+    pub caller_messages: u64,
+}
+
+/// A running workload.
+pub struct WorkloadRun {
+    /// Its name and summary.
+    pub kind: &'static WorkloadKind,
+    /// Its generator and checker.
+    pub workload: Box<dyn Workload>,
+    tag: WorkloadTag,
+    /// Its clients, which are spread over the servers in turn.
+    pub clients: Vec<WorkloadClient>,
+    /// The client nodes among which the adapters of the clients are spread. Empty if requests go to the servers.
+    pub client_nodes: Vec<NodeName>,
+    /// Whether adapters perform the requests. These answer even if their server does not.
+    pub has_adapters: bool,
+    /// What a server must take to be addressed.
+    pub request_kinds: RequestKinds,
+    /// The servers to which the script has limited the workload, if it has.
+    pub targets: Option<Vec<NodeName>>,
+    /// `clients` may be more than this says, because each server needs at least one for the final requests.
+    pub pace: Pace,
+    /// The workload's own pace, while `load` has set another.
+    own_pace: Option<Pace>,
+    /// The servers that `load` sends requests to, the next one first.
+    loaded: VecDeque<NodeName>,
+    /// When the servers have passed the last `probe`.
+    pub served_at: Option<Time>,
+    /// For each server, the error of the last request that it did not serve, unless that request timed out.
+    pub last_errors: BTreeMap<NodeName, String>,
+    /// All requests so far, in the order in which they began.
+    pub operations: Vec<Call>,
+    /// The time before which requests may begin, except the final ones.
+    pub until: Time,
+    /// The command that started the workload: its line number and its text.
+    pub command: Option<(usize, String)>,
+    /// The first wrong answers, as far as they were not reported yet.
+    pub wrong_answers: Vec<Problem>,
+    /// The number of wrong answers.
+    pub wrong_count: u64,
+    /// The number of messages between servers before the workload began.
+    pub earlier_messages: u64,
+    /// When the next request begins. `None` if no further request begins before the end.
+    next: Option<Time>,
+    rng: Rng,
+    /// The number of begins and ends of requests so far.
+    pub moments: u64,
+}
+
+/// A client of a workload.
+pub struct WorkloadClient {
+    pub name: NodeName,
+    /// The server that the client sends its requests to.
+    pub server: NodeName,
+    /// The request whose answer the client waits for.
+    pending: Option<PendingRequest>,
+    /// The number of requests that the client has sent.
+    requests: u64,
+    /// The index of its last request in [`WorkloadRun::operations`].
+    last_request: Option<usize>,
+    /// Whether the server sent any answer to the last request, be it an error.
+    pub is_answered: bool,
+    /// The last request if its adapter has reported an unknown outcome, with the text of that error.
+    pub adapter_failure: Option<(Json, String)>,
+}
+
+impl WorkloadClient {
+    /// Returns a client of this server that has sent nothing yet.
+    pub fn new(name: NodeName, server: NodeName) -> Self {
+        Self { name, server, pending: None, requests: 0, last_request: None, is_answered: true, adapter_failure: None }
+    }
+}
+
+struct PendingRequest {
+    /// The index of the request in [`WorkloadRun::operations`].
+    index: usize,
+    msg_id: u64,
+    deadline: Time,
+}
+
+/// The rate and the duration of a workload.
+#[derive(Clone, Copy, Debug)]
+pub struct Pace {
+    /// Thousandths of a request per second. With 0 there are only the final requests.
+    pub rate: u64,
+    /// The number of clients that make requests before the end.
+    pub clients: usize,
+    /// How long requests are made.
+    pub time: Span,
+    /// How long a client waits for an answer.
+    pub timeout: Span,
+}
+
+impl Pace {
+    /// Returns how long clients wait for an answer, given the largest delay.
+    pub fn timeout_for(delay: Span) -> Span {
+        Span::seconds(5).max(delay.times(10))
+    }
+
+    /// Returns the time of the next request. Intervals are uniform between 0 and twice their average.
+    fn next_after(self, last: Time, rng: &mut Rng) -> Option<Time> {
+        let average_us = 1_000_000_000_u64.checked_div(self.rate)?.max(1);
+        Some(last + Span(rng.below(2 * average_us + 1)))
+    }
+}
+
+/// The metrics of a workload that has ended.
+pub struct FinishedWorkload {
+    pub name: &'static str,
+    pub figures: Vec<(String, Figure)>,
+}
+
+impl WorkloadRun {
+    /// Creates a workload that begins now. `reserved` are the names of clients that the script uses itself.
+    pub fn new(
+        cluster: &mut SimulatedCluster,
+        kind: &'static WorkloadKind,
+        workload: Box<dyn Workload>,
+        tag: WorkloadTag,
+        servers: &[NodeName],
+        reserved: &BTreeSet<NodeName>,
+        pace: Pace,
+    ) -> Self {
+        let now = cluster.now();
+        let mut rng = Rng::new(Draw::of(cluster.seed).named("workload").named(kind.name));
+        let count = pace.clients.max(servers.len());
+        let servers = servers.iter().cycle();
+        let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
+        let clients = clients.collect();
+        let next = pace.next_after(now, &mut rng);
+        Self {
+            kind,
+            workload,
+            tag,
+            clients,
+            client_nodes: Vec::new(),
+            has_adapters: false,
+            request_kinds: RequestKinds::Nothing,
+            targets: None,
+            pace,
+            operations: Vec::new(),
+            until: now + pace.time,
+            command: None,
+            wrong_answers: Vec::new(),
+            wrong_count: 0,
+            earlier_messages: cluster.endpoints.server_messages,
+            next,
+            own_pace: None,
+            loaded: VecDeque::new(),
+            served_at: None,
+            last_errors: BTreeMap::new(),
+            rng,
+            moments: 0,
+        }
+    }
+
+    /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.
+    pub fn set_load(&mut self, rate: Option<u64>, servers: Option<Vec<NodeName>>, timeout: Span, now: Time) {
+        let mut servers = servers.unwrap_or_else(|| Vec::from_iter(self.servers()));
+        // Frequent changes of the rate must not favor the first server.
+        let last_request =
+            |server| self.clients.iter().filter(|it| it.server == server).map(|it| it.last_request).max();
+        servers.sort_by_cached_key(|server| last_request(*server));
+        self.loaded = servers.into();
+        let own = self.own_pace.take().unwrap_or(self.pace);
+        self.own_pace = rate.is_some().then_some(own);
+        self.pace = Pace { rate: rate.unwrap_or(own.rate), timeout, ..own };
+        self.next = self.pace.next_after(now, &mut self.rng).filter(|next| self.may_send_at(*next));
+    }
+
+    /// Lets a rate that `load` has set end with the workload's time.
+    pub fn end_load(&mut self, now: Time) {
+        if self.own_pace.take().is_some() && now >= self.until {
+            self.next = None;
+        }
+    }
+
+    fn may_send_at(&self, time: Time) -> bool {
+        time < self.until || self.own_pace.is_some()
+    }
+
+    /// Returns whether a client knows that its server is down. An adapter at a client node has to find that out.
+    fn avoids_server(&self, cluster: &SimulatedCluster, client: usize) -> bool {
+        self.own_pace.is_some() && self.client_nodes.is_empty() && !cluster.is_alive(self.clients[client].server)
+    }
+
+    /// Returns a free client of a server. Two take turns, and the others are used only while these wait, because each
+    /// client costs a connection or a process.
+    fn free_client_of(&self, server: NodeName) -> Option<usize> {
+        let free = self.clients[..self.pace.clients]
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.server == server && it.pending.is_none());
+        free.take(2).min_by_key(|(_, client)| client.last_request).map(|(index, _)| index)
+    }
+
+    /// Returns the client that sends the next request. Under `load` the servers take turns, so that few requests reach
+    /// them all.
+    fn next_client(&mut self, cluster: &SimulatedCluster) -> Option<usize> {
+        if self.own_pace.is_none() {
+            let free: Vec<_> = (0..self.pace.clients).filter(|it| self.clients[*it].pending.is_none()).collect();
+            return (!free.is_empty()).then(|| self.rng.one_of(&free));
+        }
+        for _ in 0..self.loaded.len() {
+            let client = self.free_client_of(self.loaded[0]);
+            self.loaded.rotate_left(1);
+            if client.is_some_and(|client| !self.avoids_server(cluster, client)) {
+                return client;
+            }
+        }
+        None
+    }
+
+    /// Lets a free client of a server send the next request, and returns its index in `operations`.
+    pub fn probe(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        server: NodeName,
+        timeout: Span,
+    ) -> Result<Option<usize>, RunError> {
+        let Some(client) = self.free_client_of(server) else { return Ok(None) };
+        let request = self.workload.next(client, &mut self.rng);
+        self.send(cluster, client, request, false, timeout)?;
+        Ok(Some(self.operations.len() - 1))
+    }
+
+    /// Returns when the workload must act next if no answer arrives before: at the timeout of a request, or when the
+    /// next request begins.
+    #[must_use]
+    pub fn next_due(&self) -> Option<Time> {
+        let deadlines =
+            self.clients.iter().filter_map(|client| client.pending.as_ref().map(|pending| pending.deadline));
+        // If all clients are busy, the next request has to wait for an answer or a timeout.
+        let has_free_client = self.clients[..self.pace.clients].iter().any(|client| client.pending.is_none());
+        if has_free_client || self.own_pace.is_some() { deadlines.chain(self.next).min() } else { deadlines.min() }
+    }
+
+    /// Returns whether a client waits for an answer.
+    pub fn is_waiting(&self) -> bool {
+        self.clients.iter().any(|client| client.pending.is_some())
+    }
+
+    /// Returns a moment that follows all earlier ones, even at the same virtual time.
+    fn moment(&mut self, at: Time) -> Moment {
+        self.moments += 1;
+        Moment { number: self.moments, at }
+    }
+
+    /// Takes the answers that have arrived, and begins the requests that are due. Returns whether there was anything to
+    /// do.
+    pub fn act(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
+        let mut has_acted = false;
+        for client in 0..self.clients.len() {
+            if self.clients[client].pending.is_some() || cluster.has_answers() {
+                has_acted |= self.take_answers(cluster, client);
+            }
+        }
+        Ok(self.begin_requests(cluster)? || has_acted)
+    }
+
+    /// Takes the answer to the pending request of a client, or ends the request if it has timed out. Returns whether
+    /// the request has ended.
+    fn take_answers(&mut self, cluster: &mut SimulatedCluster, client: usize) -> bool {
+        let now = cluster.now();
+        let answers = cluster.take_answers(self.clients[client].name);
+        // An answer that arrives after the timeout is ignored.
+        let Some(pending) = &self.clients[client].pending else { return false };
+        let (index, msg_id) = (pending.index, pending.msg_id);
+        let WorkloadClient { name, server, .. } = self.clients[client];
+        // A response that has left before a crash is the most telling one.
+        let is_late =
+            pending.deadline <= now || self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name);
+        let answer = answers.into_iter().find(|(_, body)| body["in_reply_to"] == msg_id);
+        if answer.is_none() && !is_late {
+            return false;
+        }
+        let call = &self.operations[index];
+        let is_unknown = |body: &Json| body["type"] == "error" && error_code(body) == Some(ErrorCode::CRASH);
+        let failure = answer.as_ref().map(|(_, body)| body).filter(|body| self.has_adapters && is_unknown(body));
+        let failure = failure.map(|body| (call.body().clone(), body["text"].as_str().unwrap_or_default().to_owned()));
+        let is_answered = answer.is_some() && failure.is_none();
+        self.clients[client].adapter_failure = failure;
+        let error = answer
+            .as_ref()
+            .filter(|(_, body)| body["type"] == "error")
+            .map(|(_, body)| body["text"].as_str().map_or_else(|| body.to_string(), str::to_owned));
+        // A wrong answer does not show whether the request took effect, so its outcome is unknown.
+        let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
+            self.wrong_count += 1;
+            if self.wrong_count <= WRONG_ANSWERS_SHOWN {
+                let server = cluster.services.name_of(call.asked());
+                let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
+                let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
+                self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
+            }
+            CallOutcome::Unknown
+        });
+        let ended = self.moment(now);
+        let call = &mut self.operations[index];
+        (call.outcome, call.ended) = (outcome, Some(ended));
+        if !call.shows_state() {
+            match error {
+                Some(error) => self.last_errors.insert(server, error),
+                None => self.last_errors.remove(&server),
+            };
+        }
+        if let Some(answer) = call.answer() {
+            self.workload.note_answer(client, call.body(), answer);
+            self.workload.absorb(call);
+        }
+        self.clients[client].pending = None;
+        self.clients[client].is_answered = is_answered;
+        true
+    }
+
+    /// Returns the servers that answered none of the requests that their clients sent last.
+    pub fn silent_servers(&self) -> BTreeSet<NodeName> {
+        let servers = |is_answered: bool| {
+            let clients = self.clients.iter().filter(move |client| client.is_answered == is_answered);
+            clients.map(|client| client.server).collect::<BTreeSet<_>>()
+        };
+        &servers(false) - &servers(true)
+    }
+
+    /// Sends a request from a client to its server. `is_last` marks the final requests.
+    pub fn ask(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        client: usize,
+        request: Json,
+        is_last: bool,
+    ) -> Result<(), RunError> {
+        // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
+        let timeout = self.pace.timeout.times(if is_last { 12 } else { 1 });
+        self.send(cluster, client, request, is_last, timeout)
+    }
+
+    /// Repeats the final requests since `operations[first]` whose adapters have failed. Returns whether there were any.
+    pub fn repeat_failed(&mut self, cluster: &mut SimulatedCluster, first: usize) -> Result<bool, RunError> {
+        let has_asked =
+            |client: &WorkloadClient| self.operations[first..].iter().any(|call| call.client == client.name);
+        let failed = self.clients.iter().enumerate().filter(|(_, client)| has_asked(client));
+        let failed: Vec<_> =
+            failed.filter_map(|(index, client)| Some((index, client.adapter_failure.clone()?.0))).collect();
+        let were_any = !failed.is_empty();
+        for (client, request) in failed {
+            self.ask(cluster, client, request, true)?;
+        }
+        Ok(were_any)
+    }
+
+    /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
+    /// `operations`.
+    pub fn read_back(&mut self, cluster: &mut SimulatedCluster, client: usize, read: Json) -> Result<usize, RunError> {
+        self.send(cluster, client, read, true, self.pace.timeout)?;
+        Ok(self.operations.len() - 1)
+    }
+
+    fn send(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        client: usize,
+        request: Json,
+        is_last: bool,
+        timeout: Span,
+    ) -> Result<(), RunError> {
+        let begun = self.moment(cluster.now());
+        let index = self.operations.len();
+        let asking = &mut self.clients[client];
+        asking.requests += 1;
+        asking.last_request = Some(index);
+        let msg_id = asking.requests;
+        asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout });
+        let (name, server) = (asking.name, asking.server);
+        let mut body = request.clone();
+        body["msg_id"] = msg_id.into();
+        self.operations.push(Call {
+            is_last,
+            event: cluster.trace.next_event(),
+            ..Call::of_message(name, server, request, begun)
+        });
+        let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
+        let client_node = client.checked_rem(self.client_nodes.len()).map(|index| self.client_nodes[index]);
+        if client_node.is_some() {
+            body[SERVER_FIELD] = server.to_string().into();
+        }
+        cluster.call(name, client_node.unwrap_or(server), &body, Some(&tag))
+    }
+
+    /// Begins the requests that are due, as long as clients are free. Returns whether there were any.
+    fn begin_requests(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
+        let now = cluster.now();
+        let mut were_any = false;
+        if !self.may_send_at(now) {
+            // Requests that are overdue because servers were slow are not made up for.
+            self.next = None;
+        }
+        while let Some(next) = self.next.filter(|next| *next <= now) {
+            if let Some(client) = self.next_client(cluster) {
+                let request = self.workload.next(client, &mut self.rng);
+                self.ask(cluster, client, request, false)?;
+                were_any = true;
+            } else if self.own_pace.is_none() {
+                break;
+            }
+            // The interval counts from the time at which this request was due. So a late begin does not reduce the
+            // rate.
+            self.next = self.pace.next_after(next, &mut self.rng).filter(|next| self.may_send_at(*next));
+        }
+        Ok(were_any)
+    }
+}

@@ -1,0 +1,534 @@
+//! The prompt of `master`: runs commands of scripts while they are typed.
+//!
+//! 1. A line with an error is explained, and not run.
+//! 2. Each command is answered in a line or two, or with its whole transcript after `verbose on`.
+//! 3. Standard output gets only what commands print, or the transcript. The prompt and the answers go to the terminal.
+//! 4. The run ends with `exit`, at the end of the input, at a signal, and at two ^C on an empty line. ^C on any other
+//!    line drops that line. ^C on an empty line in a block drops the block, of which nothing has been executed: a block
+//!    runs when its end is typed.
+//! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
+//!    that has passed. After any other command it has a comment that it does not repeat the run.
+//! 6. Under consensus, the first joins run together before the next other command, so that each server knows all members.
+//! 7. A delay that would change the earlier lines of a script runs and is saved with `lookahead=off`.
+
+use std::cell::Cell;
+use std::io::{self, Write};
+use std::ops::ControlFlow;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, Sender};
+
+use splitbrain_commands::{
+    Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
+    Transcript, check_in_block, nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic,
+    shows_warnings_twice,
+};
+use splitbrain_core::base::input_text::typed;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::Gap;
+use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_orchestrator::{Interruption, Quoted, RunError, SignalEffect};
+use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
+
+use crate::colour::{answer_line, has_colours, standard_error, transcript_sink};
+use crate::editor::{ConsoleInput, Typing};
+use crate::input::{InputLines, OpenedInput};
+use crate::prose::fitted;
+
+/// The name of the source in errors and warnings.
+const NAME: &str = "prompt";
+/// The prompts outside of a block and within one.
+const PROMPT: &str = "> ";
+const PROMPT_IN_BLOCK: &str = "par> ";
+/// The words that can be typed besides commands.
+const OWN_WORDS: [&str; 2] = ["help", "verbose"];
+/// Words that users of other programs may type in place of `verbose on`.
+const MEANT_AS_VERBOSE: [&str; 8] = ["-v", "--verbose", "--transcript", "transcript", "trace", "debug", "set", "echo"];
+
+const GREETING: &str = "\
+splitbrain: type a command, such as `cluster servers=3 clients=1`.
+Type `help` for help or `exit` to quit. Tab completes commands.";
+
+/// Reads commands from the terminal and runs them, until the user leaves. `observers` observe the run. The typed commands
+/// are written to `script`, which can repeat the run.
+///
+/// # Errors
+/// The terminal cannot be used.
+pub fn prompt(
+    options: RunOptions,
+    observers: Vec<Box<dyn Observer>>,
+    script: Sink,
+) -> Result<(Verdict, Vec<Gap>), SystemError> {
+    let typing = Typing::new(PROMPT);
+    let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
+    let interruption = options.interruption.clone();
+    let mut session = Session::begin(options, typing, script);
+    for observer in observers {
+        session.runner.add_observer(observer);
+    }
+    session.say(GREETING)?;
+    let end = session.attend(&TypedLines::begin(lines, &interruption)?);
+    terminal.restore();
+    let verdict = match end {
+        Ok(verdict) => session.leave(verdict)?,
+        Err(stop) => session.stop(&stop)?,
+    };
+    Ok((verdict, session.runner.gaps().to_vec()))
+}
+
+/// An event for which the prompt waits.
+enum Awaited {
+    Input(ConsoleInput),
+    Signal,
+}
+
+/// Lines that are read on a thread of their own, so that a signal is handled while the user has not finished a line.
+struct TypedLines {
+    typed: Receiver<Awaited>,
+    /// Tells the thread to read the next line.
+    next: Sender<()>,
+}
+
+impl TypedLines {
+    fn begin(lines: InputLines, interruption: &Interruption) -> Result<Self, SystemError> {
+        let (typed, received) = mpsc::channel();
+        let (next, is_wanted) = mpsc::channel();
+        react_to_signals(interruption, typed.clone());
+        lines.going_on_after_interruptions().on_a_thread(move |input| {
+            let has_more = !matches!(input, ConsoleInput::End | ConsoleInput::Failed(_));
+            let goes_on = typed.send(Awaited::Input(input)).is_ok() && has_more && is_wanted.recv().is_ok();
+            if goes_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        Ok(Self { typed: received, next })
+    }
+}
+
+/// Ends the prompt at a signal that ends the run.
+fn react_to_signals(interruption: &Interruption, typed: Sender<Awaited>) {
+    // Errors mean that the terminal or the prompt is gone.
+    interruption.on_signal(move |effect| match effect {
+        // The command does not end while a node hangs, so the user has to know the other way out.
+        SignalEffect::EndsCommand => {
+            _ = writeln!(standard_error(), "note: interrupting the command; press Ctrl-C again to end the run");
+        }
+        SignalEffect::EndsRun => _ = typed.send(Awaited::Signal),
+    });
+}
+
+/// A part of the output that is written only while the chosen form is `form`.
+struct OutputInForm {
+    form: OutputForm,
+    chosen: Rc<Cell<OutputForm>>,
+    out: Sink,
+}
+
+impl Write for OutputInForm {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // Output in the other form is dropped.
+        if self.chosen.get() == self.form { self.out.write(bytes) } else { Ok(bytes.len()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Write::flush(&mut self.out)
+    }
+}
+
+/// A block without an end. Its commands are executed and its lines are saved when the end is typed, unless the block
+/// is dropped.
+struct OpenBlock {
+    /// The state of the parser before the first line of the block.
+    before: LineParser<Arc<dyn Command>>,
+    statements: Vec<Statement>,
+    /// The lines of the block, as they will be written to the script.
+    kept: Vec<String>,
+}
+
+/// The run of one user at the prompt.
+struct Session {
+    runner: Runner,
+    parser: LineParser<Arc<dyn Command>>,
+    block: Option<OpenBlock>,
+    /// The joins that are in the script, but have not run yet.
+    deferred: Vec<Statement>,
+    requests: RequestCheck,
+    typing: Typing,
+    keys: UsedKeys,
+    source: Source,
+    lines: usize,
+    /// The form in which commands are answered.
+    form: Rc<Cell<OutputForm>>,
+    summary: CommandSummary,
+    script: Sink,
+    /// The line of the command that runs. It is written to the script afterwards, because Ctrl-C changes it.
+    running: Option<String>,
+    terminal: Sink,
+    err: Sink,
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        // After an error or a panic, the script needs the command that has led to it. Another error cannot be told here.
+        if let Some(line) = self.running.take() {
+            let _ = self.keep(line);
+        }
+    }
+}
+
+impl Session {
+    fn begin(options: RunOptions, typing: Typing, script: Sink) -> Self {
+        let form = Rc::new(Cell::new(options.form));
+        let out = |form_of_part| {
+            let part = OutputInForm { form: form_of_part, chosen: form.clone(), out: options.out.clone() };
+            Sink::new("standard output", part)
+                .on_terminal(options.out.is_terminal())
+                .with_colours(options.out.shows_colours())
+        };
+        let transcript = Transcript::new(transcript_sink(&out(OutputForm::Transcript)), options.snapshots);
+        let (plain, err) = (out(OutputForm::Plain), options.err.clone());
+        // If the transcript is on the terminal, it has the warnings too. Then they are printed only in the other form.
+        let warnings = if shows_warnings_twice(&options.out, &err) {
+            let part = OutputInForm { form: OutputForm::Plain, chosen: form.clone(), out: err.clone() };
+            Sink::new("standard error", part)
+        } else {
+            err.clone()
+        };
+        let options = RunOptions { form: OutputForm::Plain, out: plain, err: warnings, ..options };
+        let mut runner = Runner::new(options, NAME);
+        runner.expect_verify();
+        runner.expect_disk_faults(true);
+        let summary = CommandSummary::default();
+        runner.add_observer(Box::new(transcript));
+        runner.add_observer(Box::new(summary.clone()));
+        let session = Self {
+            runner,
+            parser: LineParser::new(&TABLE),
+            block: None,
+            deferred: Vec::new(),
+            requests: RequestCheck::default(),
+            typing,
+            keys: UsedKeys::default(),
+            source: Source::empty(NAME),
+            lines: 0,
+            form,
+            summary,
+            script,
+            running: None,
+            terminal: Sink::new("the terminal", io::stdout()),
+            err,
+        };
+        session.prepare_next_line();
+        session
+    }
+
+    /// Runs lines until the user leaves. Returns how the user left, or the error that ended the run.
+    fn attend(&mut self, lines: &TypedLines) -> Result<Verdict, RunError> {
+        let mut was_interrupted = false;
+        while let Ok(awaited) = lines.typed.recv() {
+            let Awaited::Input(input) = awaited else {
+                self.drop_block()?;
+                return Err(RunError::Interrupted);
+            };
+            let is_second = std::mem::replace(&mut was_interrupted, matches!(input, ConsoleInput::Interrupted));
+            match input {
+                ConsoleInput::Line { text: Ok(line), .. } => self.take(&line)?,
+                ConsoleInput::Line { text: Err(error), .. } => self.refuse_unreadable(&error.to_string())?,
+                ConsoleInput::BlockDropped => self.drop_block()?,
+                ConsoleInput::End => break,
+                ConsoleInput::Interrupted if is_second => return Ok(Verdict::Interrupted),
+                // The Ctrl-C may be meant for a command that has just ended.
+                ConsoleInput::Interrupted => {
+                    self.err.line("note: the cluster is still running; Ctrl-C again, Ctrl-D or `exit` quits")?;
+                }
+                ConsoleInput::Failed(error) => return Err(error.into()),
+            }
+            if self.parser.ended() {
+                break;
+            }
+            self.prepare_next_line();
+            // The thread that reads lines may have ended. Then `recv` returns an error, which ends this loop.
+            let _ = lines.next.send(());
+        }
+        Ok(Verdict::Passed)
+    }
+
+    /// Sets the prompt and the completion for the next line.
+    fn prepare_next_line(&self) {
+        let in_block = self.parser.in_block();
+        self.typing.set_prompt(if in_block { PROMPT_IN_BLOCK } else { PROMPT }, in_block);
+        let (parser, keys) = (self.parser.clone(), self.keys.clone());
+        self.typing.complete_by(move |line| complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys)));
+    }
+
+    /// Handles a line: runs its command, adds the command to the open block, or explains its errors.
+    fn take(&mut self, line: &str) -> Result<(), RunError> {
+        self.source.push_line(line);
+        self.lines += 1;
+        if self.take_own(&typed(line))? {
+            return Ok(self.keep_as_comment(line)?);
+        }
+        self.take_command(line)
+    }
+
+    /// Handles a line that a script could contain.
+    fn take_command(&mut self, line: &str) -> Result<(), RunError> {
+        // A line with an error must not change the parser: it may have begun or ended a block.
+        let before = self.parser.clone();
+        let parsed = self.parser.parse_line(self.lines, line);
+        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
+        match parsed {
+            Ok(None) => Ok(self.keep(line)?),
+            Ok(Some(statement)) => {
+                let in_block = if self.block.is_some() { check_in_block(&statement) } else { None };
+                if let Some(error) =
+                    self.runner.check(&statement).or(in_block).or_else(|| self.requests.check(&statement))
+                {
+                    self.parser = before;
+                    return self.refuse(line, vec![error]);
+                }
+                if let Some(line) = self.runner.line_without_lookahead(&statement) {
+                    self.parser = before;
+                    return self.take_command(&line);
+                }
+                self.keys.note(
+                    statement.and_nested().filter_map(|one| one.action.operation()).map(|(_, operation)| operation),
+                );
+                if self.parser.in_block() {
+                    let block = || OpenBlock { before, statements: Vec::new(), kept: Vec::new() };
+                    self.block.get_or_insert_with(block).statements.push(statement);
+                    return Ok(self.keep(line)?);
+                }
+                if let Some(node) = self.runner.deferred_node(&statement) {
+                    self.deferred.push(statement);
+                    self.keep(line)?;
+                    return Ok(self.say(&format!("{node} starts at the next other command; join all servers first"))?);
+                }
+                self.execute(line, statement)?;
+                self.answer()
+            }
+            Err(errors) => {
+                self.parser = before;
+                self.refuse(line, errors)
+            }
+        }
+    }
+
+    /// Runs the command of a line, after deferred joins and the block that it ends, and writes the line to the script.
+    fn execute(&mut self, line: &str, statement: Statement) -> Result<(), RunError> {
+        let mut statements = std::mem::take(&mut self.deferred);
+        statements.extend(self.end_block()?);
+        statements.push(statement);
+        for statement in &statements {
+            self.requests.note(statement);
+        }
+        self.running = Some(line.to_owned());
+        self.runner.prepare(&statements);
+        let (last, block) = statements.split_last().expect("added above");
+        block.iter().try_for_each(|statement| self.runner.run(statement))?;
+        let progress = self.runner.run_until_cancelled(last)?;
+        self.running = None;
+        Ok(match progress {
+            CommandProgress::Finished => self.keep(line),
+            CommandProgress::Cancelled { after } if last.command.name == "wait" => {
+                self.keep(format_args!("wait {after}  # Ctrl-C interrupted `{}`", last.canonical()))
+            }
+            CommandProgress::Cancelled { after } => {
+                self.keep(format_args!("{line}  # interrupted after {after}: this script will not reproduce the run"))
+            }
+        }?)
+    }
+
+    /// Closes the open block, if there is one: writes its lines to the script, and returns its commands.
+    fn end_block(&mut self) -> Result<Vec<Statement>, SystemError> {
+        let Some(OpenBlock { before: _, statements, kept }) = self.block.take() else { return Ok(Vec::new()) };
+        kept.iter().try_for_each(|line| self.keep(line))?;
+        Ok(statements)
+    }
+
+    /// Drops the open block, if there is one, and tells the user. Its lines stay in the script as comments.
+    fn drop_block(&mut self) -> Result<(), SystemError> {
+        let Some(OpenBlock { before, statements: _, kept }) = self.block.take() else { return Ok(()) };
+        self.parser = before;
+        for line in kept {
+            if line.starts_with('#') { self.keep(line) } else { self.keep_as_comment(&line) }?;
+        }
+        self.say("the block was discarded; none of its commands were run")
+    }
+
+    /// Executes a line that is not a command of scripts, such as `help`. Returns false if it is not such a line.
+    fn take_own(&self, line: &str) -> Result<bool, SystemError> {
+        if let Some(topic) = help_topic(line) {
+            self.help(topic)?;
+            return Ok(true);
+        }
+        match line.split_whitespace().collect::<Vec<_>>().as_slice() {
+            ["verbose"] | ["verbose", "on"] => {
+                self.form.set(OutputForm::Transcript);
+                self.say("each command now prints its full transcript; use `verbose off` to stop")?;
+            }
+            ["verbose", "off"] => {
+                self.form.set(OutputForm::Plain);
+                self.say("each command now prints only a short result")?;
+            }
+            ["verbose", ..] => {
+                self.err.line("expected `verbose on` (full transcript) or `verbose off` (short results)")?;
+            }
+            [word, ..] if MEANT_AS_VERBOSE.contains(word) => {
+                self.err.line(format_args!("unknown command `{word}`; use `verbose on` to print the transcript"))?;
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// Prints what the last command did, unless the transcript shows it.
+    fn answer(&self) -> Result<(), RunError> {
+        if self.parser.ended() {
+            return Ok(());
+        }
+        let lines = self.summary.take(self.runner.link_faults());
+        if self.form.get() == OutputForm::Plain {
+            let has_colours = has_colours(&io::stdout());
+            let shown = |line: &String| if has_colours { answer_line(line) } else { line.clone() };
+            lines.iter().try_for_each(|line| self.say(&shown(line)))?;
+        }
+        Ok(())
+    }
+
+    /// Explains the errors in a line, which is not executed.
+    fn refuse(&mut self, line: &str, errors: Vec<Diagnostic>) -> Result<(), RunError> {
+        self.keep_as_comment(line)?;
+        Ok(self.err.line(DiagnosticReport::gather(&self.source, errors).brief())?)
+    }
+
+    /// Explains why a line cannot be read. It counts as an empty line, so that line numbers stay right.
+    fn refuse_unreadable(&mut self, why: &str) -> Result<(), RunError> {
+        self.source.push_line("");
+        self.lines += 1;
+        self.keep_as_comment("")?;
+        Ok(self.err.line(why)?)
+    }
+
+    /// Prints a string on the terminal.
+    fn say(&self, text: &str) -> Result<(), SystemError> {
+        self.terminal.line(fitted(text, &io::stdout()))?;
+        self.terminal.flush()
+    }
+
+    /// Writes a line to the script, or adds it to the open block.
+    fn keep(&mut self, line: impl std::fmt::Display) -> Result<(), SystemError> {
+        if let Some(block) = &mut self.block {
+            block.kept.push(line.to_string());
+            return Ok(());
+        }
+        self.script.line(line)?;
+        self.script.flush()
+    }
+
+    /// Writes a line as a comment if it is not a command of scripts, so that the numbers of later lines stay right.
+    fn keep_as_comment(&mut self, line: &str) -> Result<(), SystemError> {
+        self.keep(format_args!("# {}", Quoted::new(line.as_bytes())))
+    }
+
+    /// Answers `help`, `help TOPIC`, `help NAME`, `help commands` and `help commands NAME`.
+    fn help(&self, topic: &str) -> Result<(), SystemError> {
+        let (name, text) = match topic.strip_prefix("commands").map(str::trim) {
+            None if topic.is_empty() => (topic, Some(overview())),
+            None => (topic, reference_of_topic(topic).or_else(|| reference_of(topic))),
+            Some("") => (topic, Some(reference_at_prompt())),
+            Some(name) => (name, reference_of(name)),
+        };
+        match text {
+            Some(text) => self.say(text.trim_end()),
+            None => {
+                let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
+                self.err.line(format_args!("unknown command `{name}`; {near}`help` lists the commands"))
+            }
+        }
+    }
+
+    /// Ends the run. `verdict` says how the user left. An open block and deferred joins still run, unless the user has
+    /// interrupted the prompt.
+    fn leave(&mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
+        if verdict == Verdict::Interrupted {
+            self.drop_block()?;
+        } else if self.block.is_some()
+            && let Err(stop) = self.take("end")
+        {
+            return self.stop(&stop);
+        }
+        if verdict != Verdict::Interrupted
+            && !self.deferred.is_empty()
+            && let Err(stop) = self.take("exit")
+        {
+            return self.stop(&stop);
+        }
+        match self.runner.end() {
+            Ok(()) => Ok(self.runner.verdict().max(verdict)),
+            Err(stop) => Ok(self.stop(&stop)?.max(verdict)),
+        }
+    }
+
+    /// Ends a run that cannot continue, and prints the reason.
+    fn stop(&mut self, stop: &RunError) -> Result<Verdict, SystemError> {
+        // An error here must not hide the reason, which is printed next.
+        let _ = self.runner.record_stop(stop);
+        self.err.line(format_args!("error: {}", self.runner.explain(stop)))?;
+        self.runner.print_stacks(stop);
+        Ok(self.runner.verdict().max(stop.verdict()))
+    }
+}
+
+/// Returns the topic of a line that begins with the word `help`. The topic may be empty.
+pub fn help_topic(line: &str) -> Option<&str> {
+    let topic = line.trim().strip_prefix("help")?;
+    (topic.is_empty() || topic.starts_with([' ', '\t'])).then(|| topic.trim())
+}
+
+/// Completes a line in which the words `own` may be typed besides commands. The name of a command may follow `help`.
+pub fn complete_with(own: &[&str], line: &str, complete: impl Fn(&str) -> LineCompletion) -> LineCompletion {
+    const HELP: &str = "help ";
+    if let Some(name) = line.strip_prefix(HELP) {
+        let LineCompletion { start, words } = complete(name);
+        // Help exists for names of commands only, and these are at the beginning of a line.
+        let words = if start == 0 { words } else { Vec::new() };
+        return LineCompletion { start: HELP.len(), words };
+    }
+    let mut completion = complete(line);
+    if !line.contains(' ') {
+        completion.words.extend(own.iter().filter(|word| word.starts_with(line)).map(|word| (*word).to_owned()));
+        completion.words.sort_unstable();
+    }
+    completion
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_the_parser_would_take_is_completed() {
+        let mut parser = LineParser::new(&TABLE);
+        let mut keys = UsedKeys::default();
+        for (number, line) in (1..).zip(["cluster servers=2 clients=1", "put c1 color blue"]) {
+            let statement = parser.parse_line(number, line).unwrap().expect("a command");
+            keys.note(statement.action.operation().map(|(_, operation)| operation));
+        }
+        for (line, start, words) in [
+            ("verb", 0, "verbose"),
+            ("help par", 5, "par partition"),
+            ("put ", 4, "c1"),
+            ("put c1 c", 7, "color"),
+            ("put c1 color b", 13, ""),
+            ("kill s", 5, "s1 s2"),
+            ("! ki", 2, "kill killServer"),
+            ("async a = pu", 10, "put"),
+            ("s1: printD", 4, "printDepth"),
+            ("c1: get c", 8, "color"),
+            ("c1: get 'c", 8, "'color'"),
+            ("nothing ", 0, ""),
+        ] {
+            let completion = complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys));
+            assert_eq!((completion.start, completion.words.join(" ").as_str()), (start, words), "{line}");
+        }
+    }
+}

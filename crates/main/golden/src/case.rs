@@ -1,0 +1,293 @@
+//! A case of a suite: a script under one protocol and with one value for each parameter, and the directory of its golden files.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use splitbrain_commands::{Statement, TABLE, check, joined_nodes, listed_protocols, own_program};
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_script as script;
+use splitbrain_script::{Assignment, CommandInfo, Source};
+
+/// The default directory of scripts, and the name of the option that changes it.
+pub const SCRIPTS: &str = "scripts";
+/// The default directory of golden files, and the name of the option that changes it.
+pub const SNAPSHOTS: &str = "snapshots";
+/// The name of the golden file for the transcript of a script.
+pub const TRANSCRIPT: &str = "transcript.txt";
+/// The file extensions of scripts.
+pub(super) const SCRIPT_ENDINGS: [&str; 3] = ["txt", "yaml", "yml"];
+/// The file extension of golden files.
+pub(super) const GOLDEN_ENDING: &str = "txt";
+
+/// A script under one protocol, and the directory of its golden files.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// The path of the script: `scripts/gossip/heal.txt`.
+    pub script: PathBuf,
+    /// The name in reports, which is the path below the directory of scripts without its extension: `gossip/heal`. For
+    /// a script with several protocols, the protocol follows: `consensus/quorum-loss (multi-paxos)`.
+    pub name: String,
+    /// The directory of the golden files: `snapshots/gossip/heal`. For a script with several protocols:
+    /// `snapshots/consensus/quorum-loss/multi-paxos`.
+    pub golden: PathBuf,
+    /// The protocol to run it under, if the script is for several.
+    pub protocol: Option<&'static Protocol>,
+    /// The values of the parameters that list several. In the name and the directory they precede the protocol.
+    pub assignments: Vec<Assignment>,
+}
+
+impl Case {
+    /// Creates the case of the script `relative`, a path below the directory `scripts`. Its golden files are below
+    /// `snapshots`.
+    pub(super) fn new(scripts: &Path, snapshots: &Path, relative: &Path) -> Self {
+        let stem = relative.with_extension("");
+        let (name, golden) = (stem.display().to_string(), snapshots.join(stem));
+        Self { script: scripts.join(relative), name, golden, protocol: None, assignments: Vec::new() }
+    }
+
+    /// Returns the case of the script under `protocol`, which is one of several.
+    pub(super) fn under(&self, protocol: &'static Protocol) -> Self {
+        let name = format!("{} ({})", self.name, protocol.name);
+        Self { name, golden: self.golden.join(protocol.name), protocol: Some(protocol), ..self.clone() }
+    }
+
+    /// Returns the case of the script with these values, which are one combination of its matrix.
+    fn with(&self, assignments: Vec<Assignment>) -> Self {
+        let mut case = Self { assignments, ..self.clone() };
+        if !case.assignments.is_empty() {
+            case.name += &case.shown_values();
+            case.golden.push(directory_name(&case.assignments));
+        }
+        case
+    }
+
+    pub(super) fn shown_values(&self) -> String {
+        let values: Vec<_> = self.assignments.iter().map(Assignment::to_string).collect();
+        if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
+    }
+
+    /// Returns the arguments of `master` that set the parameters.
+    pub(super) fn set_options(&self) -> impl Iterator<Item = String> {
+        Assignment::options(&self.assignments)
+    }
+
+    /// Returns the path of the script, followed by its values, and by its protocol if the script is for several.
+    #[must_use]
+    pub fn shown(&self) -> String {
+        format!("{}{}", self.script.display(), self.variant())
+    }
+
+    /// Returns the end of the name, which tells the case from the others of its script: ` (n=3) (raft)`.
+    pub(super) fn variant(&self) -> String {
+        let protocol = self.protocol.map(|protocol| format!(" ({})", protocol.name)).unwrap_or_default();
+        self.shown_values() + &protocol
+    }
+
+    /// Divides the name into the script's directory, which may be empty, and the rest. A `/` in a value divides nothing.
+    pub(super) fn directory_and_name(&self) -> (&str, &str) {
+        let path = self.name.strip_suffix(&self.variant()).unwrap_or(&self.name);
+        path.rfind('/').map_or(("", &self.name), |slash| (&path[..slash], &self.name[slash + 1..]))
+    }
+}
+
+/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. Bytes that are unsafe in file
+/// names are escaped as in URLs.
+fn directory_name(assignments: &[Assignment]) -> String {
+    let escape = |byte: u8| {
+        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
+        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    };
+    let names: Vec<String> = assignments.iter().map(|one| one.to_string().bytes().map(escape).collect()).collect();
+    names.join(",")
+}
+
+/// Returns whether a path has the extension of a script.
+#[must_use]
+pub fn is_script(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| SCRIPT_ENDINGS.iter().any(|one| ending == *one))
+}
+
+/// Returns whether `master` runs the file at this path if it is named, although it may be no script: `README.TXT`,
+/// `data.json`.
+pub(super) fn may_be_script(path: &Path) -> bool {
+    let is_one_of = |ending: &str| SCRIPT_ENDINGS.iter().chain(&["json"]).any(|one| ending.eq_ignore_ascii_case(one));
+    !is_script(path) && path.extension().and_then(|ending| ending.to_str()).is_some_and(is_one_of)
+}
+
+/// A script with all its cases.
+pub(super) struct ScriptCases {
+    /// The case of the script without chosen values or protocol.
+    pub(super) base: Case,
+    /// The canonical paths of the files that it includes.
+    pub(super) included: BTreeSet<PathBuf>,
+    combinations: Vec<Combination>,
+}
+
+/// A script with one value for each parameter, and the protocols that it then runs under.
+struct Combination {
+    base: Case,
+    /// The protocols that the script lists, or the default one. Empty if the servers run a user's program. `None` if the
+    /// script cannot be read or has errors: it is one case then, whose run reports them.
+    protocols: Option<Vec<&'static Protocol>>,
+}
+
+impl Combination {
+    fn of(base: Case) -> Self {
+        let statements = statements(&base);
+        Self::new(base, statements.as_deref())
+    }
+
+    fn new(base: Case, statements: Option<&[Statement]>) -> Self {
+        let protocols = statements.map(|statements| {
+            let mut listed = listed_protocols(statements);
+            if listed.is_empty() && own_program(statements).is_none() {
+                listed.extend(PROTOCOLS.first());
+            }
+            listed
+        });
+        Self { base, protocols }
+    }
+
+    fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
+        let is_wanted = |protocol: &&Protocol| wanted.is_none_or(|wanted| wanted.name == protocol.name);
+        let Some(protocols) = &self.protocols else { return vec![self.base.clone()] };
+        let are_wanted = protocols.iter().copied().filter(is_wanted);
+        match protocols.len() {
+            0 if wanted.is_none() => vec![self.base.clone()],
+            0 | 1 => are_wanted.map(|_| self.base.clone()).collect(),
+            _ => are_wanted.map(|protocol| self.base.under(protocol)).collect(),
+        }
+    }
+}
+
+impl ScriptCases {
+    /// Reads the script of a case, to find its matrix, protocols and included files.
+    pub(super) fn of(base: Case) -> Self {
+        let mut combinations = Vec::new();
+        let included = source(&base).and_then(|source| {
+            script::expand_each(&TABLE, &source, |values, statements| {
+                combinations.push(Combination::new(base.with(values), statements));
+            })
+        });
+        if combinations.is_empty() {
+            combinations.push(Combination::of(base.clone()));
+        }
+        Self { base, included: included.unwrap_or_default(), combinations }
+    }
+
+    /// Returns all cases of the script, or only those of the protocol `wanted`. A combination with errors is one case,
+    /// whichever protocol is wanted.
+    pub(super) fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
+        self.combinations.iter().flat_map(|combination| combination.cases(wanted)).collect()
+    }
+
+    /// Returns whether the script can be parsed.
+    pub(super) fn is_sound(&self) -> bool {
+        self.combinations.iter().all(|combination| combination.protocols.is_some())
+    }
+
+    /// Returns whether the file is meant as a script: it has valid commands or golden files, or it starts servers. The
+    /// last keeps a new test with a typo from being taken for another kind of file.
+    pub(super) fn is_meant_as_script(&self) -> bool {
+        const STARTS: [&str; 4] = ["cluster ", "cluster:", "cluster(", "joinServer"];
+        let starts_servers = |line: &str| STARTS.iter().any(|start| line.starts_with(start));
+        (self.is_sound() && has_command(&self.base, |_| true))
+            || self.has_golden()
+            || source(&self.base).is_some_and(|source| source.text().lines().any(starts_servers))
+    }
+
+    /// Returns whether a transcript was accepted for one of the script's cases.
+    pub(super) fn has_golden(&self) -> bool {
+        self.goldens().iter().any(|golden| golden.join(TRANSCRIPT).is_file())
+    }
+
+    /// Returns whether the script is a test even if another one includes it. That one may be skipped or not selected, or
+    /// may run it with other settings.
+    pub(super) fn is_complete_test(&self) -> bool {
+        let is_complete = |case: &Case| {
+            let can_run = |all: Vec<Statement>| !joined_nodes(&all).is_empty() && check(&all, case.protocol).is_empty();
+            statements(case).is_some_and(can_run) && has_checks(case)
+        };
+        self.has_golden() || self.cases(None).iter().any(is_complete)
+    }
+
+    /// Returns the directories of the script's golden files. For a script with errors these are all directories that it
+    /// could have, so that a typo in it does not make its golden files look unused.
+    pub(super) fn goldens(&self) -> Vec<PathBuf> {
+        let mut goldens: Vec<_> = self.cases(None).into_iter().map(|case| case.golden).collect();
+        if !self.is_sound() {
+            let entries = fs::read_dir(&self.base.golden).into_iter().flatten().flatten();
+            let mut directories: Vec<_> = entries.map(|entry| entry.path()).collect();
+            directories.retain(|path| path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'=')));
+            for directory in directories.into_iter().chain([self.base.golden.clone()]) {
+                goldens.extend(PROTOCOLS.iter().map(|protocol| directory.join(protocol.name)));
+                goldens.push(directory);
+            }
+        }
+        goldens
+    }
+}
+
+/// Returns whether a script has expectations, or takes snapshots.
+pub(super) fn has_checks(case: &Case) -> bool {
+    has_command(case, |command| command.is_check)
+}
+
+/// Returns whether a run that reaches the end of the script may still fail without a golden file.
+pub(super) fn can_fail(case: &Case) -> bool {
+    has_command(case, |command| command.is_check || command.must_succeed)
+}
+
+/// Returns whether a script runs a user's program, which fails the run if it does not start or if it exits.
+pub(super) fn runs_program(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| own_program(&statements).is_some())
+}
+
+/// Returns whether servers of a script communicate over TCP or UDP.
+pub(super) fn has_network(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| {
+        statements.iter().any(|one| one.action.node_spec().is_some_and(|spec| spec.network.is_some()))
+    })
+}
+
+fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
+    let holds = |statement: &Statement| statement.and_nested().any(|statement| is_sought(statement.command));
+    statements(case).is_some_and(|statements| statements.iter().any(holds))
+}
+
+/// Returns the statements of a script, or `None` if it cannot be read or has an error.
+fn statements(case: &Case) -> Option<Vec<Statement>> {
+    Some(script::parse(&TABLE, &source(case)?).ok()?.statements)
+}
+
+fn source(case: &Case) -> Option<Source> {
+    let mut source = Source::from_file(&case.script).ok()?;
+    source.assignments.clone_from(&case.assignments);
+    Some(source)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the names of the protocols that a script is for, or `None` if it has an error.
+    fn names(text: &str) -> Option<Vec<&'static str>> {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("a.txt");
+        fs::write(&path, text).unwrap();
+        let protocols = Combination::of(Case::new(folder.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
+        protocols.map(|protocols| protocols.iter().map(|protocol| protocol.name).collect())
+    }
+
+    #[test]
+    fn what_a_script_runs_under() {
+        let one = |name| Some(vec![name]);
+        assert_eq!(names("joinServer 0\n"), one(PROTOCOLS[0].name));
+        assert_eq!(names("protocol multi-paxos\n"), one("multi-paxos"));
+        assert_eq!(names("steps: [protocol: [multi-paxos, gossip]]\n"), Some(vec!["multi-paxos", "gossip"]));
+        assert_eq!(names("cluster servers=1 protocol=gossip,multi-paxos\n"), Some(vec!["gossip", "multi-paxos"]));
+        assert_eq!(names("run \"a\"\njoinServer 0\n"), Some(vec![]));
+        assert_eq!(names("protocol multi-paxos gossip\nheel\n"), None);
+    }
+}

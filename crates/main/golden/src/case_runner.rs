@@ -1,0 +1,370 @@
+//! Runs one case as often as it needs: once, then for `--repeat`, under earlier revisions, and for `--seeds`.
+//!
+//! [`CaseJudge`] derives an outcome from the first run. Later runs can only replace that outcome by another one that is
+//! derived from a run.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Sender, channel};
+
+use splitbrain_core::base::SystemError;
+use splitbrain_core::gap::Gap;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_os::workers::Worker;
+use splitbrain_record::{KeptRecords, saved_files};
+
+use crate::accepting::accept;
+use crate::case::{Case, TRANSCRIPT};
+use crate::case_output::CaseOutput;
+use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
+use crate::divergence::{Divergence, RunPair};
+use crate::earlier_rules::ComparedRun;
+use crate::evidence::ends_of_logs;
+use crate::folder::interrupted;
+use crate::header::GoldenKind;
+use crate::judge::CaseJudge;
+use crate::message_count::explain_count;
+use crate::mode::Mode;
+use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, text};
+use crate::run::{RunResult, RunStarter, Suite};
+use crate::run_page::{PageDrawer, time_of_line};
+use crate::skipping::SkipComment;
+use crate::variation::variations;
+use crate::wall_time::WallTime;
+
+/// Runs cases, and compares their output with golden files.
+pub(super) struct CaseRunner<'a> {
+    pub(super) suite: &'a Suite,
+    pub(super) starter: &'a RunStarter<'a>,
+    /// The temporary directory for the records of runs.
+    pub(super) temporary: &'a Path,
+    /// The place for the records of runs that did not pass, if these are kept.
+    pub(super) kept: Option<&'a KeptRecords>,
+    /// Draws the pages of runs that did not pass, if a report needs them.
+    pub(super) pages: Option<&'a PageDrawer>,
+    /// The scripts that have a transcript for at least one of their cases.
+    pub(super) accepted_scripts: &'a BTreeSet<PathBuf>,
+    /// The channel to the thread that reports.
+    pub(super) worker: &'a Worker<'a, Case, Progress>,
+}
+
+/// A message from a thread that runs cases to the thread that reports.
+pub(super) enum Progress {
+    /// Golden files are about to be written from a run in which operations were not answered. The reporting thread
+    /// sends an answer once it has told the user, and only then are the files written.
+    Accepts(Box<CaseOutcome>, Sender<()>),
+    /// The case at this position has finished.
+    Finished(usize, Box<CaseOutcome>),
+}
+
+/// The records of the runs of a case.
+struct CaseRecords {
+    first: TemporaryDirectory,
+    /// The record of a repeated run that differs from the first.
+    differing: Option<TemporaryDirectory>,
+    /// Whether the outcome is about the repeated run.
+    is_about_repeated: bool,
+}
+
+impl CaseRunner<'_> {
+    /// Runs and compares one case. `position` is its place among all cases.
+    pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
+        let without_run = |status| CaseOutcome::new(case, status, run_command(self.suite, case, None));
+        let judge = CaseJudge { suite: self.suite, case, accepted_scripts: self.accepted_scripts };
+        let mut runs = CaseRuns { runner: self, case, judge, wall: WallTime::default(), notices: Vec::new() };
+        match SkipComment::of(&case.script) {
+            SkipComment::Reason(reason) => {
+                return CaseOutcome { skipped: Some(reason), ..without_run(CaseStatus::Skipped) };
+            }
+            SkipComment::NearMiss(notice) => runs.notices.push(notice),
+            SkipComment::Absent => {}
+        }
+        let outcome = match runs.run_all() {
+            Ok((mut outcome, records)) => {
+                self.add_evidence(&mut outcome, position, &records);
+                outcome
+            }
+            Err(failure) => {
+                let findings = vec![Finding::problem(&case.script, failure)];
+                CaseOutcome { findings, ..without_run(CaseStatus::Environment) }
+            }
+        };
+        let notice = (!runs.notices.is_empty()).then(|| runs.notices.join("; "));
+        CaseOutcome { wall: runs.wall, notice, ..outcome }
+    }
+
+    /// Adds what the records say about a case that did not pass, and keeps those that explain something.
+    fn add_evidence(&self, outcome: &mut CaseOutcome, position: usize, records: &CaseRecords) {
+        if self.is_shutting_down() {
+            return;
+        }
+        let first = records.first.path();
+        let differing = records.differing.as_ref().map(TemporaryDirectory::path);
+        let record = if records.is_about_repeated { differing.unwrap_or(first) } else { first };
+        if outcome.status.needs_evidence() {
+            outcome.evidence.page = self.pages.map(|pages| pages.draw(self.starter, position, record, outcome));
+            outcome.evidence.logs = ends_of_logs(record, &outcome.stderr);
+        }
+        // An interruption may have come during the drawing, and then no report would name a kept record.
+        if self.is_shutting_down() {
+            return;
+        }
+        let Some(kept) = self.kept else { return };
+        match differing {
+            Some(differing) => outcome.evidence.keep_both([first, differing], record, kept),
+            None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept),
+            None => {}
+        }
+    }
+
+    /// Accepts the proposal of an outcome without asking. A failure to write concerns only this case.
+    fn accept(&self, outcome: &mut CaseOutcome) {
+        let Some(proposal) = outcome.proposal.take() else { return };
+        let result = self.tell_of_unanswered(outcome);
+        if let Err(failure) = result.and_then(|()| accept(outcome, &proposal, &self.starter.processes)) {
+            outcome.status = CaseStatus::Environment;
+            outcome.findings.push(Finding::problem(&outcome.case.script, failure));
+        }
+    }
+
+    /// Tells the user if golden files are about to be accepted from a run with unanswered operations. Fails if the
+    /// reporting thread has ended, because the runner is exiting then.
+    fn tell_of_unanswered(&self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        if outcome.unanswered().is_none() {
+            return Ok(());
+        }
+        let (answer, is_told) = channel();
+        self.worker.send(Progress::Accepts(Box::new(outcome.clone()), answer));
+        if is_told.recv().is_ok() {
+            return Ok(());
+        }
+        Err(SystemError { attempt: format!("accept {}", outcome.case.golden.display()), source: interrupted() })
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        self.starter.processes.is_shutting_down()
+    }
+}
+
+/// The runs of one case.
+struct CaseRuns<'a> {
+    runner: &'a CaseRunner<'a>,
+    case: &'a Case,
+    judge: CaseJudge<'a>,
+    /// How long the runs so far took.
+    wall: WallTime,
+    notices: Vec<String>,
+}
+
+/// A repeated run that differs from the first.
+struct DifferingRun {
+    run: RunResult,
+    /// The differences in what golden files compare. If there are none, the runs differ only in events or logs.
+    findings: Vec<Finding>,
+    divergence: Divergence,
+}
+
+impl CaseRuns<'_> {
+    fn run_all(&mut self) -> Result<(CaseOutcome, CaseRecords), SystemError> {
+        let (first, output) = self.run_with_own_seed(Revision::Latest)?;
+        let differing = match self.repeat(&first, &output)? {
+            Some(differing) if !differing.findings.is_empty() => {
+                return Ok(self.not_deterministic(first, output.kind, differing));
+            }
+            other => other,
+        };
+        // This is no failure: golden files may allow for random values, and a program may log its real path.
+        self.notices.extend(differing.iter().map(|differing| differing.divergence.summary.clone()));
+        let mut outcome = self.conclude(&first, &output)?;
+        let mut records = CaseRecords { first: first.record, differing: None, is_about_repeated: false };
+        if let Some(DifferingRun { run, divergence, .. }) = differing {
+            if outcome.status.is_passed() {
+                outcome.repeat = repeating_command(self.runner.suite, self.case);
+            }
+            outcome.evidence.divergence = Some(divergence);
+            records.differing = Some(run.record);
+        }
+        if let Some(record) = self.try_seeds(&mut outcome)? {
+            records.first = record;
+        }
+        Ok((outcome, records))
+    }
+
+    /// Judges the first run. Then accepts its output, or looks for an earlier revision that explains a difference.
+    fn conclude(&mut self, first: &RunResult, output: &CaseOutput) -> Result<CaseOutcome, SystemError> {
+        let suite = self.runner.suite;
+        let mut outcome = self.judge.judge(first, output)?;
+        if first.passed().is_ok() && suite.new_goldens.is_some_and(|kind| kind != output.kind) {
+            let path = self.case.golden.join(TRANSCRIPT);
+            self.notices.push(format!("--golden applies only to new files; delete {} first", path.display()));
+        }
+        if !suite.may_write()
+            && let Some(earlier) = self.try_earlier_revisions(outcome.status, first, output)?
+        {
+            return Ok(earlier);
+        }
+        if let Mode::Accept(_) = suite.mode {
+            self.runner.accept(&mut outcome);
+        }
+        if matches!(outcome.status, CaseStatus::New | CaseStatus::Differs) {
+            // `master test` and not `master run`, because the run itself would pass.
+            outcome.repeat = test_command(suite, self.case).to_string();
+            if !outcome.findings.iter().any(Finding::must_be_edited) {
+                outcome.accept = Some(accept_command(suite, self.case));
+            }
+        }
+        if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
+            && path.ends_with(TRANSCRIPT)
+        {
+            outcome.evidence.new_types = first.executed().and_then(|run| explain_count(difference, &run.sent));
+        }
+        outcome.evidence.moment = moment_of_difference(&outcome, output);
+        Ok(outcome)
+    }
+
+    /// Repeats the run for `--repeat`. Returns the first run with other compared output, or else the first with other
+    /// events, or else the first with other logs.
+    fn repeat(&mut self, first: &RunResult, output: &CaseOutput) -> Result<Option<DifferingRun>, SystemError> {
+        let mut differing: Option<DifferingRun> = None;
+        for number in 2..=self.runner.suite.repeat.get() {
+            let (run, again) = self.run_with_own_seed(Revision::Latest)?;
+            let findings = variations(self.case, number, [(first.end, &output.files), (run.end, &again.files)])?;
+            let records = [first.record.path(), run.record.path()];
+            let outcomes = [first, &run].map(|run| run.executed().map(|executed| &executed.outcome));
+            let pair = RunPair { script: &self.case.script, number, records, outcomes };
+            if !findings.is_empty() {
+                let divergence = pair.explain();
+                return Ok(Some(DifferingRun { run, findings, divergence }));
+            }
+            let has_other_events = differing.as_ref().is_some_and(|known| known.divergence.is_in_events());
+            if !has_other_events
+                && !self.runner.is_shutting_down()
+                && let Some(divergence) = pair.compare()
+                && (differing.is_none() || divergence.is_in_events())
+            {
+                differing = Some(DifferingRun { run, findings, divergence });
+            }
+        }
+        Ok(differing)
+    }
+
+    fn not_deterministic(
+        &self,
+        first: RunResult,
+        golden: GoldenKind,
+        differing: DifferingRun,
+    ) -> (CaseOutcome, CaseRecords) {
+        let DifferingRun { run, findings, divergence } = differing;
+        let mut outcome = self.judge.outcome(CaseStatus::NotDeterministic, &first, golden);
+        outcome.findings = findings;
+        outcome.evidence.divergence = Some(divergence);
+        outcome.repeat = repeating_command(self.runner.suite, self.case);
+        // A failed run explains more than one that passed.
+        let is_about_repeated = first.passed().is_ok();
+        let explaining = if is_about_repeated { &run } else { &first };
+        explaining.explain(&mut outcome);
+        (outcome, CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated })
+    }
+
+    /// Returns the outcome under an earlier revision, if the case passes under one.
+    fn try_earlier_revisions(
+        &mut self,
+        status: CaseStatus,
+        first: &RunResult,
+        output: &CaseOutput,
+    ) -> Result<Option<CaseOutcome>, SystemError> {
+        let Some(executed) = first.executed() else { return Ok(None) };
+        let differs = match status {
+            CaseStatus::Differs => true,
+            CaseStatus::Failed | CaseStatus::Undecided => {
+                output.findings(self.case)?.iter().any(Finding::is_difference)
+            }
+            _ => false,
+        };
+        let suite = self.runner.suite;
+        let current = ComparedRun { outcome: &executed.outcome, verdict: executed.verdict, differs };
+        let matching = suite.earlier_rules.find_match(current, |revision| {
+            let (run, output) = self.run_with_own_seed(revision)?;
+            let outcome = self.judge.judge(&run, &output)?;
+            Ok(outcome.status.is_passed().then_some(outcome))
+        })?;
+        if matching.is_some() {
+            let accept = accept_command(suite, self.case);
+            self.notices.push(current.notice(format_args!("to update them, run: {accept}")));
+        }
+        Ok(matching)
+    }
+
+    /// Runs a case that has passed with each further seed, and returns the record of the first run that does not pass.
+    /// Golden files are not compared, because they show the script's own seed.
+    fn try_seeds(&mut self, outcome: &mut CaseOutcome) -> Result<Option<TemporaryDirectory>, SystemError> {
+        let runner = self.runner;
+        let (Some(seeds), CaseStatus::Passed(_)) = (runner.suite.seeds.clone(), outcome.status) else {
+            return Ok(None);
+        };
+        let held_with_own_seed = outcome.basis.checks.held;
+        for seed in seeds.take_while(|_| !runner.is_shutting_down()) {
+            let run = self.run(Revision::Latest, Some(seed))?;
+            outcome.extra_seeds += 1;
+            if let Some(executed) = run.executed() {
+                outcome.basis.checks.add(&executed.outcome.checks);
+            }
+            match (run.passed(), &mut outcome.run) {
+                (Ok(other), Some(first)) => add_gaps_of_seed(&mut first.gaps, &other.outcome.gaps, seed),
+                (Ok(_), None) => unreachable!("a case that passed was executed"),
+                (Err(status), _) => {
+                    self.notices.push(format!("passes with its own seed, but not with seed {seed}"));
+                    *outcome = CaseOutcome {
+                        basis: outcome.basis.clone(),
+                        extra_seeds: outcome.extra_seeds,
+                        repeat: run_command(runner.suite, self.case, Some(seed)),
+                        ..self.judge.outcome(status, &run, outcome.golden)
+                    };
+                    run.explain(outcome);
+                    return Ok(Some(run.record));
+                }
+            }
+        }
+        if outcome.basis.checks.held == held_with_own_seed {
+            let notice = "--seeds compares no golden files, and this script has no other check; add an `expect`";
+            self.notices.push(notice.to_owned());
+        }
+        Ok(None)
+    }
+
+    fn run_with_own_seed(&mut self, revision: Revision) -> Result<(RunResult, CaseOutput), SystemError> {
+        let run = self.run(revision, None)?;
+        let output = CaseOutput::of(self.runner.suite, self.case, run.executed())?;
+        Ok((run, output))
+    }
+
+    fn run(&mut self, revision: Revision, seed: Option<u64>) -> Result<RunResult, SystemError> {
+        let run = self.runner.starter.run(self.case, revision, seed, self.runner.temporary)?;
+        self.wall += run.wall_time;
+        self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
+        Ok(run)
+    }
+}
+
+/// Adds the warnings of a run with another seed, unless their lines have such a warning already.
+fn add_gaps_of_seed(known: &mut Vec<Gap>, gaps: &[Gap], seed: u64) {
+    for gap in gaps {
+        if !known.iter().any(|other| (other.kind, other.line) == (gap.kind, gap.line)) {
+            let mut gap = gap.clone();
+            gap.message = format!("with seed {seed}, {}", gap.message);
+            known.push(gap);
+        }
+    }
+}
+
+/// Returns the virtual time at which the transcript of a run first differs from its golden file, in seconds.
+fn moment_of_difference(outcome: &CaseOutcome, output: &CaseOutput) -> Option<String> {
+    // Printed lines have no times, and a run that failed has a moment that explains more.
+    if output.kind != GoldenKind::Transcript || outcome.status != CaseStatus::Differs {
+        return None;
+    }
+    let finding = outcome.findings.iter().find(|finding| finding.path.ends_with(TRANSCRIPT))?;
+    let transcript = text(output.files.get(TRANSCRIPT)?).ok()?;
+    time_of_line(transcript, finding.what.difference()?.first_found_line()).map(str::to_owned)
+}

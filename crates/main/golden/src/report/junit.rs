@@ -1,0 +1,188 @@
+//! Writes the report for CI systems: JUnit XML with one test for each case.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::gap::Gap;
+use splitbrain_os::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
+
+use crate::basis::Basis;
+use crate::case::Case;
+use crate::cause::cause;
+use crate::difference::TextDiff;
+use crate::outcome::{CaseOutcome, Finding};
+use crate::report::description::command_lines;
+use crate::report::xml::Element;
+use crate::report::{Reporter, foreign_file};
+use crate::suite::Summary;
+
+/// The name of the report, and of its suite if the user names none.
+const NAME: &str = "splitbrain";
+
+/// The JUnit report.
+pub struct JunitReporter {
+    path: PathBuf,
+    suite: String,
+    tests: Vec<Element>,
+    failures: usize,
+    errors: usize,
+}
+
+impl JunitReporter {
+    /// Creates a report that is written to `path` at the end of the suite. An absent directory is made, and an earlier
+    /// report is replaced. `name` is the name of the suite.
+    ///
+    /// # Errors
+    /// If the file exists, and is no report.
+    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ToolError> {
+        if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
+            return Err(foreign_file("--junit", &path));
+        }
+        Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
+    }
+
+    /// Counts a test that did not pass, and returns the name of the element that says why. A finding about the script
+    /// is a failure, and anything else is an error.
+    fn count(&mut self, verdict: Verdict) -> Option<&'static str> {
+        let (count, element) = match verdict {
+            Verdict::Passed => return None,
+            Verdict::Failed | Verdict::NodeFault => (&mut self.failures, "failure"),
+            Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
+                (&mut self.errors, "error")
+            }
+        };
+        *count += 1;
+        Some(element)
+    }
+}
+
+impl Reporter for JunitReporter {
+    /// Checks that the report can be written before any script is run for it.
+    fn begin(&mut self, _cases: &[Case]) -> Result<(), SystemError> {
+        make_folder_of(&self.path)?;
+        expect_writable(&self.path)
+    }
+
+    fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
+        let (folder, name) = case.directory_and_name();
+        let mut children = vec![properties(outcome)];
+        children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
+        children.extend(outcome.skipped.iter().map(|reason| Element::new("skipped", []).attribute("message", reason)));
+        if status.is_passed() && evidence.divergence.is_some() {
+            children.push(Element::text("system-out", &divergence_and_commands(outcome)));
+        }
+        let mut said: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
+        if !status.is_passed() {
+            said.extend([stderr.as_str(), &evidence.logs]);
+        }
+        if !said.is_empty() {
+            children.push(Element::text("system-err", &said));
+        }
+        // Some readers skip cases with an empty class name.
+        let class = if folder.is_empty() { &self.suite } else { folder };
+        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
+        self.tests.push(test.attribute("time", seconds(wall.as_secs_f64())));
+        Ok(())
+    }
+
+    fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        self.failures += summary.unreferenced.len();
+        self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
+        if summary.has_denied_warnings() {
+            self.failures += summary.gaps.len();
+            self.tests.extend(summary.gaps.iter().map(denied_warning));
+        }
+        let (tests, time) = (self.tests.len(), seconds(summary.wall.as_secs_f64()));
+        let suite = Element::new("testsuite", [suite_properties(summary)].into_iter().chain(self.tests.drain(..)))
+            .attribute("name", &self.suite)
+            .attribute("tests", tests)
+            .attribute("skipped", summary.skipped())
+            .attribute("errors", self.errors)
+            .attribute("failures", self.failures)
+            .attribute("time", &time);
+        let report = Element::new("testsuites", [suite])
+            .attribute("name", NAME)
+            .attribute("tests", tests)
+            .attribute("skipped", summary.skipped())
+            .attribute("failures", self.failures)
+            .attribute("errors", self.errors)
+            .attribute("time", &time);
+        write_whole(&self.path, &report.to_string())
+    }
+}
+
+fn seconds(seconds: f64) -> String {
+    format!("{seconds:.3}")
+}
+
+fn properties(outcome: &CaseOutcome) -> Element {
+    let properties = [
+        ("script", Some(outcome.case.script.display().to_string())),
+        ("protocol", outcome.case.protocol.map(|protocol| protocol.name.to_owned())),
+        ("unanswered", outcome.unanswered().map(|unanswered| unanswered.count.to_string())),
+        ("gaps", (!outcome.gaps().is_empty()).then(|| outcome.gaps().len().to_string())),
+        ("notice", outcome.notice.clone()),
+    ];
+    let mut properties: Vec<_> =
+        properties.into_iter().filter_map(|(name, value)| Some(property(name, value?))).collect();
+    properties.extend(basis_properties(&outcome.basis));
+    properties.push(property("extra_seeds", outcome.extra_seeds));
+    properties.push(property("without_transcript", outcome.passed_without_transcript()));
+    Element::new("properties", properties)
+}
+
+fn suite_properties(summary: &Summary) -> Element {
+    let mut properties = Vec::from(basis_properties(&summary.basis));
+    properties.push(property("cases_run", summary.cases_run()));
+    properties.push(property("extra_seeds", summary.extra_seeds));
+    properties.push(property("without_transcript", summary.without_transcript));
+    properties.extend(summary.gaps.iter().map(|gap| property("warning", gap)));
+    Element::new("properties", properties)
+}
+
+fn basis_properties(basis: &Basis) -> [Element; 3] {
+    [
+        property("checks_held", basis.checks.held),
+        property("checks_skipped", basis.checks.skipped.values().sum::<u64>()),
+        property("golden_files", basis.golden_files),
+    ]
+}
+
+fn property(name: &'static str, value: impl Display) -> Element {
+    Element::new("property", []).attribute("name", name).attribute("value", value)
+}
+
+/// Returns the failed test that stands for a warning about the whole suite.
+fn denied_warning(gap: &Gap) -> Element {
+    let failure = Element::new("failure", []).attribute("message", gap).attribute("type", "warning");
+    Element::new("testcase", [failure]).attribute("name", gap).attribute("classname", "warnings")
+}
+
+/// Returns the failed test that stands for a golden file without a script.
+fn unreferenced(path: &Path) -> Element {
+    let failure = Element::new("failure", []).attribute("message", "no script produces this golden file");
+    Element::new("testcase", [failure.attribute("type", "unreferenced")])
+        .attribute("name", path.display())
+        .attribute("classname", "unreferenced")
+}
+
+/// Returns the element that says why a test did not pass.
+fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
+    let mut text = String::new();
+    for Finding { path, what } in outcome.findings_state_first() {
+        text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
+        text.push_str(&what.difference().map(TextDiff::shown).unwrap_or_default());
+    }
+    // Many readers of reports show only the message, so it contains the cause.
+    let words = outcome.status.name().replace('-', " ");
+    let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
+    text.push_str(&divergence_and_commands(outcome));
+    Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
+}
+
+/// Returns where repeated runs first differ, if they do, and the commands that help with the case.
+fn divergence_and_commands(outcome: &CaseOutcome) -> String {
+    outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default() + &command_lines(outcome) + "\n"
+}

@@ -1,0 +1,248 @@
+//! Runs all selected scripts, several at once, and reports them in order.
+//!
+//! Each worker thread takes the next case. The calling thread reports outcomes, and polls for an interruption. When the
+//! runner is interrupted, it asks every run to exit, and kills those that are still there after a timeout.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Instant;
+
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
+use splitbrain_orchestrator::Interruption;
+use splitbrain_os::children::{ChildProcesses, ShutdownStage};
+use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_os::workers::{self, Worker};
+use splitbrain_process::Removal;
+use splitbrain_record::KeptRecords;
+
+use crate::basis::Basis;
+use crate::case::Case;
+use crate::case_runner::{CaseRunner, Progress};
+use crate::difference::visible;
+use crate::discovery::{FoundScripts, discover};
+use crate::folder::unreferenced;
+use crate::outcome::{CaseOutcome, CaseStatus};
+use crate::report::Reporters;
+use crate::review::Review;
+use crate::run::{RunStarter, Suite};
+use crate::run_page::PageDrawer;
+use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
+
+/// The totals of a suite.
+pub struct Summary {
+    /// The number of selected scripts.
+    pub scripts: usize,
+    /// The number of cases: a script for several protocols has one for each.
+    pub cases: usize,
+    /// How many cases ended with each status.
+    pub counts: BTreeMap<CaseStatus, usize>,
+    /// What the cases have examined.
+    pub basis: Basis,
+    /// How many runs had a seed of `--seeds`.
+    pub extra_seeds: u64,
+    /// How many cases passed although no transcript was compared.
+    pub without_transcript: usize,
+    /// The warnings that concern no single case.
+    pub gaps: Vec<Gap>,
+    /// Whether these warnings fail the suite.
+    warnings: WarningPolicy,
+    /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
+    pub unreferenced: Vec<PathBuf>,
+    /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
+    /// golden files are.
+    pub left_out: Vec<PathBuf>,
+    /// The wall time of the suite.
+    pub wall: WallTime,
+    /// Whether a signal has ended the suite early.
+    pub is_interrupted: bool,
+    /// Whether other shards run the other cases.
+    pub is_shard: bool,
+}
+
+impl Summary {
+    /// Creates the totals of a suite in which no case has finished.
+    fn new(suite: &Suite, found: &FoundScripts) -> Self {
+        let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
+        Self {
+            scripts: scripts.len(),
+            cases: found.cases.len(),
+            counts: BTreeMap::new(),
+            basis: Basis::default(),
+            extra_seeds: 0,
+            without_transcript: 0,
+            gaps: found.gaps.clone(),
+            warnings: suite.warnings,
+            unreferenced: Vec::new(),
+            left_out: found.left_out.clone(),
+            wall: WallTime::default(),
+            is_interrupted: false,
+            is_shard: suite.selection.shard.is_some(),
+        }
+    }
+
+    fn add(&mut self, outcome: &CaseOutcome) {
+        *self.counts.entry(outcome.status).or_default() += 1;
+        self.basis.add(&outcome.basis);
+        self.extra_seeds += outcome.extra_seeds;
+        self.without_transcript += usize::from(outcome.passed_without_transcript());
+    }
+
+    /// Returns how many cases were run to a result.
+    pub(super) fn cases_run(&self) -> usize {
+        self.counts.values().sum::<usize>() - self.skipped()
+    }
+
+    /// Returns whether the warnings that concern no single case fail the suite.
+    pub(super) fn has_denied_warnings(&self) -> bool {
+        verdict_with(Verdict::Passed, &self.gaps, self.warnings) != Verdict::Passed
+    }
+
+    pub(super) fn skipped(&self) -> usize {
+        self.counts.get(&CaseStatus::Skipped).copied().unwrap_or(0)
+    }
+
+    /// Returns the verdict that decides the exit code: the worst verdict of all cases.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        if self.is_interrupted {
+            return Verdict::Interrupted;
+        }
+        // Nothing was tested. A shard may pass without a case, so it may pass with only skipped ones too.
+        if self.skipped() == self.cases && !self.is_shard && self.unreferenced.is_empty() {
+            return Verdict::Undecided;
+        }
+        let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
+        let worst = self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max);
+        verdict_with(worst, &self.gaps, self.warnings)
+    }
+}
+
+/// Runs the selected scripts and reports their outcomes.
+///
+/// # Errors
+/// Nothing was run, or a report cannot be written.
+pub fn test(
+    suite: &Suite,
+    interruption: &Interruption,
+    reports: &mut Reporters,
+    review: Option<Review>,
+) -> Result<Verdict, ToolError> {
+    let found = discover(&suite.selection)?;
+    let mut summary = Summary::new(suite, &found);
+    summary.gaps.extend(unused_snapshots_option(suite, &found));
+    let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
+    let temporary = temporary.map_err(SystemError::while_trying(|| {
+        format!("create a directory for the runs in {}", std::env::temp_dir().display())
+    }))?;
+    let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
+    let kept = KeptRecords::open()?;
+    let start = now();
+    reports.begin(&found.cases)?;
+    let starter = RunStarter { suite, processes: ChildProcesses::default() };
+    let pages = reports.need_pages().then(PageDrawer::default);
+    let work = |worker: &Worker<'_, Case, Progress>| {
+        let runner = CaseRunner {
+            suite,
+            starter: &starter,
+            temporary: temporary.path(),
+            kept: kept.as_ref(),
+            pages: pages.as_ref(),
+            accepted_scripts: &found.accepted_scripts,
+            worker,
+        };
+        while !starter.processes.is_shutting_down()
+            && let Some((position, case)) = worker.take()
+        {
+            let outcome = runner.run(case, position);
+            if suite.fails_fast && outcome.status.is_failure() {
+                worker.cancel_rest();
+            }
+            worker.send(Progress::Finished(position, Box::new(outcome)));
+        }
+    };
+    workers::run(&found.cases, suite.jobs, work, |progress| {
+        // The worker threads are joined before an error is returned, so their runs have to end.
+        report_in_order(&progress, &starter, interruption, reports, review, &mut summary)
+            .inspect_err(|_| starter.processes.shut_down(ShutdownStage::Terminating))
+    })?;
+    if interruption.happened() {
+        summary.is_interrupted = true;
+    } else if let Some(goldens) = &found.goldens {
+        summary.unreferenced = unreferenced(&suite.selection.scripts, &suite.selection.snapshots, goldens)?;
+    }
+    summary.wall = start.elapsed();
+    reports.end(&summary)?;
+    Ok(summary.verdict())
+}
+
+/// Returns a warning if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with
+/// checks pass without a transcript, so they would not notice a wrong directory.
+fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
+    let selection = &suite.selection;
+    if !selection.is_snapshots_named || suite.may_write() || !found.accepted_scripts.is_empty() {
+        return None;
+    }
+    let problem =
+        if selection.lacks_named_snapshots() { "no such directory" } else { "no script has a transcript there" };
+    let message = format!(
+        "--snapshots {}: {problem}; correct the path, or create the golden files with --accept",
+        visible(&selection.snapshots.display().to_string())
+    );
+    Some(Gap::warning(GapKind::NoEvidence, message))
+}
+
+/// Reports outcomes in the order of the cases, whatever order they finish in.
+fn report_in_order(
+    progress: &Receiver<Progress>,
+    RunStarter { suite, processes }: &RunStarter<'_>,
+    interruption: &Interruption,
+    reports: &mut Reporters,
+    mut review: Option<Review>,
+    summary: &mut Summary,
+) -> Result<(), SystemError> {
+    let mut waiting = BTreeMap::new();
+    let mut next = 0;
+    // Later cases are not reported even if they have finished, so that the report does not depend on their speed.
+    let mut has_stopped = false;
+    let mut terminated: Option<Instant> = None;
+    loop {
+        match progress.recv_timeout(POLL_INTERVAL) {
+            // A run that was asked to exit has an incomplete transcript.
+            Ok(_) if has_stopped || interruption.happened() => {}
+            Ok(Progress::Accepts(outcome, answer)) => {
+                reports.each(|report| report.accepts(&outcome))?;
+                // The send fails if the worker thread has panicked. The panic is reported when the thread is
+                // joined.
+                let _ = answer.send(());
+            }
+            Ok(Progress::Finished(position, outcome)) => {
+                reports.finished(&outcome);
+                waiting.insert(position, outcome);
+            }
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        }
+        // A finished outcome waits until all cases before it have been reported.
+        while !has_stopped && let Some(mut outcome) = waiting.remove(&next) {
+            next += 1;
+            if let Some(review) = &mut review {
+                review.offer(&mut outcome, processes, interruption)?;
+                has_stopped = review.has_quit();
+            }
+            has_stopped |= suite.fails_fast && outcome.status.is_failure();
+            summary.add(&outcome);
+            reports.each(|report| report.outcome(&outcome))?;
+        }
+        match terminated {
+            None if has_stopped || interruption.happened() => {
+                processes.shut_down(ShutdownStage::Terminating);
+                terminated = Some(now());
+            }
+            // Runs that are started after this are killed too, see `ChildProcesses::add`.
+            Some(since) if since.elapsed() >= EXIT_TIMEOUT => processes.shut_down(ShutdownStage::Killed),
+            None | Some(_) => {}
+        }
+    }
+}

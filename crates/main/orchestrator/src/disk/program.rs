@@ -1,0 +1,98 @@
+//! The master's side of the disk of a supervised program. The files and their undo log belong to the supervisor.
+
+use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::wire::program_disk::{
+    ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls, KeptChanges,
+};
+use splitbrain_core::wording::DiskExitCause;
+
+use crate::disk::{FaultSource, NodeDisk};
+
+/// What outlives a supervisor.
+#[derive(Debug, Default)]
+pub struct ProgramDisk {
+    /// The number of disk calls so far, in all incarnations.
+    pub calls: u64,
+    /// What the supervisor of the last start was given, and the faults that it knows now. `None` without a supervisor.
+    pub setup: Option<DiskSetup>,
+    /// Whether the last supervisor has saved its undo log.
+    pub has_saved_log: bool,
+    /// What survives the imminent crash, even if the disk has the fault `torn`.
+    pub kept_at_crash: Option<KeptChanges>,
+    /// The fault that has last made a call of this incarnation fail.
+    pub(super) last_failure: Option<FaultSource>,
+}
+
+impl NodeDisk {
+    /// Returns what a supervisor needs to start. Unsynced changes keep the model under which they were made.
+    #[must_use]
+    pub fn setup_for(&self, model: DiskModel, may_fail_reads: bool, crash_at: Option<u64>) -> DiskSetup {
+        let ProgramDisk { calls, has_saved_log, setup, .. } = &self.program;
+        let model = match setup {
+            Some(setup) if *has_saved_log => setup.model,
+            Some(_) | None => model,
+        };
+        DiskSetup {
+            model,
+            may_fail_reads,
+            calls: *calls,
+            continues_log: *has_saved_log,
+            faults: self.active_faults(crash_at),
+        }
+    }
+
+    /// Records what a node was started with. `None` if it has turned out to have no supervisor.
+    pub fn note_setup(&mut self, setup: Option<DiskSetup>) {
+        self.program = ProgramDisk { calls: self.program.calls, setup, ..ProgramDisk::default() };
+    }
+
+    /// Returns the faults that the supervisor must apply now.
+    #[must_use]
+    pub fn active_faults(&self, crash_at: Option<u64>) -> ActiveDiskFaults {
+        ActiveDiskFaults {
+            lies: self.faults.lie.is_some(),
+            is_full: self.faults.full.is_some(),
+            sync_time: self.faults.slow.map(|(time, _)| time),
+            failing: self.faults.failing.iter().map(|(calls, _)| calls.clone()).collect(),
+            crash_at,
+        }
+    }
+
+    /// Counts a call, and records the effect of the fault that has hit it.
+    pub fn note_call(&mut self, call: &DiskCall) {
+        self.program.calls = call.number.unwrap_or(self.program.calls);
+        let access = match call.operation {
+            DiskOperation::Read => DiskAccess::Reads,
+            DiskOperation::Sync => DiskAccess::Syncs,
+            _ => DiskAccess::Writes,
+        };
+        if access == DiskAccess::Syncs
+            && let Some((_, slow)) = self.faults.slow.as_mut()
+        {
+            slow.has_effect = true;
+        }
+        if access == DiskAccess::Syncs && self.faults.full.is_none() && self.faults.failing.is_empty() {
+            // The program has recovered, so a later exit has another reason.
+            self.program.last_failure = None;
+        }
+        let (fault, effect) = match call.fault {
+            Some(CallFault::Full) => (self.faults.full.as_mut(), Some(DiskExitCause::Full)),
+            Some(CallFault::Fail) => {
+                // A sync of everything fails for the sake of any file.
+                let is_hit = |calls: &FailingCalls| {
+                    calls.include(access, &call.file) || call.file == "." && calls.access == access
+                };
+                let failing = self.faults.failing.iter_mut().find(|(calls, _)| is_hit(calls));
+                (failing.map(|(_, fault)| fault), Some(DiskExitCause::Failed))
+            }
+            Some(CallFault::Lie) => (self.faults.lie.as_mut(), None),
+            Some(CallFault::Slow | CallFault::Crash | CallFault::WriteBack) | None => return,
+        };
+        let Some(fault) = fault else { return };
+        fault.has_effect = true;
+        match effect {
+            Some(effect) => self.program.last_failure = Some(FaultSource { line: fault.line, effect }),
+            None => (self.is_damaged, self.has_gaps) = (true, true),
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! What the cluster and a supervisor exchange besides the lines of steps.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use splitbrain_core::wire::ports::PortChange;
+use splitbrain_core::wire::program_disk::DiskCall;
+use splitbrain_core::wire::supervisor::{ConsoleStatus, Observation, SupervisorEvent};
+
+use crate::hosts::networked::{ExitSlot, NodeCommand, ProgramEnd, ReadinessProbe};
+
+/// The host fills this in each step, and the cluster takes from it. All but the first two fields are for nodes with sockets.
+#[derive(Default)]
+pub struct SupervisorMailbox {
+    /// What the supervisor has observed.
+    pub observations: Vec<Observation>,
+    /// The disk calls of the program.
+    pub disk_calls: Vec<DiskCall>,
+    /// Checks whether the program is ready.
+    pub readiness: Option<ReadinessProbe>,
+    /// The changes of other nodes' ports under `network=localhost`, which the host sends before the next step.
+    pub foreign_ports: Vec<PortChange>,
+    pub own_ports: Vec<PortChange>,
+    pub program_end: Option<ProgramEnd>,
+    pub console_status: ConsoleStatus,
+    /// The directory for the output of commands.
+    pub output_directory: PathBuf,
+    /// The commands that have not exited, by their numbers.
+    commands: BTreeMap<u64, ExitSlot>,
+}
+
+impl SupervisorMailbox {
+    /// Records an event of a node with sockets.
+    pub fn handle_event(&mut self, event: SupervisorEvent) {
+        match event {
+            SupervisorEvent::CommandExited { number, exit } => {
+                // The supervisor also starts commands itself, for client requests. Nobody waits for those here.
+                if let Some(slot) = self.commands.remove(&number) {
+                    slot.get_or_init(|| exit);
+                }
+            }
+            SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal } => {
+                let end = ProgramEnd::from_wait_status(wait_status);
+                // The script may have sent the fatal signal itself, which only the supervisor knows.
+                let crash_signal = if is_expected { crash_signal } else { crash_signal.or(end.crash_signal) };
+                self.program_end = Some(ProgramEnd { is_expected, crash_signal, ..end });
+            }
+            SupervisorEvent::Listening { addresses } => {
+                if let Some(readiness) = &mut self.readiness {
+                    readiness.ports.report(addresses);
+                }
+            }
+            SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),
+            SupervisorEvent::Console(status) => self.console_status = status,
+            // The host takes these.
+            SupervisorEvent::DiskCall(_)
+            | SupervisorEvent::DiskLoss(_)
+            | SupervisorEvent::DiskOrderDone { .. }
+            | SupervisorEvent::HostRefused(_)
+            | SupervisorEvent::LastPacket(_)
+            | SupervisorEvent::Observed(_)
+            | SupervisorEvent::SocketsClosed => {}
+        }
+    }
+
+    /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
+    /// command, which may exit in that same step.
+    pub fn expect_command(&mut self, number: u64) -> NodeCommand {
+        let exit = self.commands.entry(number).or_default().clone();
+        NodeCommand::Supervised(number, self.output_directory.clone(), exit)
+    }
+}

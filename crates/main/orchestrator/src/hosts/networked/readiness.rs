@@ -1,0 +1,261 @@
+//! Finds out when a program with its own network is ready: it listens on a port, its log contains a text, or both.
+
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+
+use memchr::memmem;
+use splitbrain_core::addresses::is_relay;
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_protocols::Consistency;
+
+use crate::node_spec::NodeSpec;
+
+/// The readiness conditions of a program. A program without any is ready when it runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReadinessSigns {
+    /// The TCP port on which the program listens.
+    pub port: Option<u16>,
+    /// The text that the program writes to its standard output or error.
+    pub text: Option<String>,
+}
+
+impl ReadinessSigns {
+    /// Returns the conditions under which a node counts as ready.
+    ///
+    /// # Errors
+    /// The option `port` gives no valid port for this server.
+    pub fn of(spec: &NodeSpec, node: NodeName) -> Result<Self, SystemError> {
+        if !node.is_server() {
+            return Ok(Self::default());
+        }
+        let invalid = |port| SystemError {
+            attempt: spec.services.render(format_args!("apply `port={port}` to {node}")),
+            source: std::io::Error::other("the result is not a port from 1 to 65535"),
+        };
+        let member = NodeName { number: spec.services.id_of(node), ..node };
+        let port = spec.port.as_ref().map(|port| port.of(member).ok_or_else(|| invalid(port))).transpose()?;
+        Ok(Self { port, text: spec.ready.clone() })
+    }
+}
+
+/// Says which conditions are not met. This text is frozen.
+impl fmt::Display for ReadinessSigns {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let port = self.port.map(|port| format!("does not listen at TCP port {port} of its address"));
+        let text = self.text.as_ref().map(|text| format!("has not said `{text}`"));
+        formatter.write_str(&port.into_iter().chain(text).collect::<Vec<_>>().join(", and "))
+    }
+}
+
+/// The source of the addresses on which a program listens.
+pub enum Ports {
+    /// The kernel's socket tables for the network namespace of this pid.
+    OfProcess(i32),
+    /// The addresses that the node's supervisor reported last.
+    Reported(Vec<SocketAddr>),
+    /// The reported addresses under `network=localhost`, where other nodes reach loopback addresses too.
+    Shared(Vec<SocketAddr>),
+}
+
+impl Ports {
+    /// Replaces the addresses with those that a supervisor has reported.
+    pub fn report(&mut self, addresses: Vec<SocketAddr>) {
+        *self = if self.are_shared() { Self::Shared(addresses) } else { Self::Reported(addresses) };
+    }
+
+    fn are_shared(&self) -> bool {
+        matches!(self, Self::Shared(_))
+    }
+
+    /// Returns the addresses, without those of relays to external services.
+    fn addresses(&self) -> Vec<SocketAddr> {
+        let mut addresses = match self {
+            Self::OfProcess(process) => addresses_of(*process),
+            Self::Reported(addresses) | Self::Shared(addresses) => addresses.clone(),
+        };
+        addresses.retain(|address| self.are_shared() || !is_relay(address.ip()));
+        addresses.sort_unstable();
+        addresses
+    }
+}
+
+/// How far the start of a node has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Startup {
+    /// The node has not answered `init`, or not met its readiness conditions.
+    Pending,
+    /// The node is ready.
+    Ready {
+        /// How its servers agree, if the program has said so in `init_ok`.
+        agreement: Option<Consistency>,
+    },
+}
+
+/// Checks the readiness conditions of a program.
+pub struct ReadinessProbe {
+    /// The conditions that are not met yet.
+    pub awaited: ReadinessSigns,
+    /// The source of the listening addresses.
+    pub ports: Ports,
+    /// Where the program listened at the last check.
+    addresses: Vec<SocketAddr>,
+    /// The length of the log when the program started. Text before that is from an earlier incarnation.
+    pub log_start: u64,
+    /// The open log, after the part that was searched.
+    log: Option<File>,
+    /// The last bytes of that part, since the text may begin there.
+    read: Vec<u8>,
+}
+
+impl ReadinessProbe {
+    /// Creates a probe that searches the log from byte `log_start` on.
+    pub fn new(awaited: ReadinessSigns, ports: Ports, log: &Path, log_start: u64) -> Self {
+        let opened = awaited.text.as_ref().and_then(|_| File::open(log).ok());
+        let log = opened.and_then(|mut log| log.seek(SeekFrom::Start(log_start)).ok().map(|_| log));
+        Self { awaited, ports, addresses: Vec::new(), log_start, log, read: Vec::new() }
+    }
+
+    /// Returns whether all conditions are met.
+    pub fn is_ready(&self) -> bool {
+        self.awaited == ReadinessSigns::default()
+    }
+
+    /// Returns how far the start of the program has come.
+    pub fn startup(&self) -> Startup {
+        if self.is_ready() { Startup::Ready { agreement: None } } else { Startup::Pending }
+    }
+
+    /// Checks the unmet conditions once. For a port this takes up to 10 ms, because the kernel searches a table that
+    /// has room for all connections of this machine.
+    pub fn check(&mut self) {
+        if let Some(port) = self.awaited.port {
+            self.addresses = self.ports.addresses();
+            let are_shared = self.ports.are_shared();
+            let is_reached =
+                |address: &SocketAddr| address.port() == port && (are_shared || !address.ip().is_loopback());
+            if self.addresses.iter().any(is_reached) {
+                self.awaited.port = None;
+            }
+        }
+        if let Some(text) = self.awaited.text.take()
+            && !self.log_says(text.as_bytes())
+        {
+            self.awaited.text = Some(text);
+        }
+    }
+
+    /// Returns whether the program listens on the port, but only on a loopback address.
+    pub fn listens_for_itself(&self) -> bool {
+        self.awaited.port.is_some_and(|port| self.addresses.iter().any(|address| address.port() == port))
+    }
+
+    /// Returns what is probably wrong with a program that is not ready. This text is frozen.
+    pub fn advice(&self) -> String {
+        match self.awaited.port {
+            None => "is its standard output flushed?".to_owned(),
+            Some(_) if self.listens_for_itself() => "it listens at 127.0.0.1 only: let it bind 0.0.0.0".to_owned(),
+            Some(_) if self.addresses.is_empty() => "leave `port` out for UDP".to_owned(),
+            Some(_) => {
+                let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
+                format!("it listens at {}", addresses.join(", "))
+            }
+        }
+    }
+
+    /// Returns the error message: the unmet conditions, and the probable cause. `late` is empty, or ` within TIME`.
+    pub fn problem(&self, late: &str) -> String {
+        let print = self.awaited.text.as_ref().map(|text| format!("print `{text}`"));
+        let Some(port) = self.awaited.port else {
+            return format!("it did not {}{late}; does it flush its standard output?", print.unwrap_or_default());
+        };
+        if self.listens_for_itself() {
+            let also = print.map_or_else(String::new, |print| format!(" (it also did not {print}{late})"));
+            return format!(
+                "its TCP port {port} is bound to a loopback address, which other nodes cannot reach; bind to 0.0.0.0 \
+                 instead{also}, or add `network=localhost` to `run` if the servers call each other on localhost"
+            );
+        }
+        let also = print.map_or_else(String::new, |print| format!(" or {print}"));
+        let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
+        let cause = if addresses.is_empty() {
+            "if the program uses only UDP, remove `port=` from the `run` command".to_owned()
+        } else if self.ports.are_shared() {
+            let advice = "if each server has its own port, write a sum such as `port={id+7000}`";
+            format!("it listens on {} instead; {advice}", addresses.join(", "))
+        } else {
+            format!("it listens on {} instead", addresses.join(", "))
+        };
+        format!("it did not listen on TCP port {port}{also}{late}; {cause}")
+    }
+
+    fn log_says(&mut self, text: &[u8]) -> bool {
+        /// The maximum that one check reads. The next check continues there.
+        const MAX_READ_BYTES: u64 = 1 << 20;
+        let Some(log) = &self.log else { return false };
+        // An error is ignored: the condition then stays unmet, which the user is told.
+        let _ = log.take(MAX_READ_BYTES).read_to_end(&mut self.read);
+        let is_there = memmem::find(&self.read, text).is_some();
+        self.read.drain(..self.read.len().saturating_sub(text.len() - 1));
+        is_there
+    }
+}
+
+/// Returns the addresses on which sockets listen in the network namespace of this process. The kernel lists
+/// each socket with its address, port and state in hexadecimal.
+fn addresses_of(process: i32) -> Vec<SocketAddr> {
+    const LISTENS: &str = "0A";
+    let tables = ["tcp", "tcp6"].map(|table| fs::read_to_string(format!("/proc/{process}/net/{table}")));
+    let lines = tables.iter().flatten().flat_map(|table| table.lines());
+    let listening = lines.filter_map(|line| {
+        let mut words = line.split_whitespace().skip(1);
+        let address = words.next()?;
+        words.nth(1).filter(|state| *state == LISTENS).and_then(|_| address_in(address))
+    });
+    listening.collect()
+}
+
+/// Reads an address of the kernel's tables: each four of its bytes are a number in the byte order of this machine.
+fn address_in(text: &str) -> Option<SocketAddr> {
+    let (ip, port) = text.split_once(':')?;
+    let mut bytes = [0; 16];
+    for (place, digits) in bytes.chunks_mut(4).zip(ip.as_bytes().chunks(8)) {
+        place.copy_from_slice(&u32::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?.to_ne_bytes());
+    }
+    let ip = if ip.len() == 8 { IpAddr::from([bytes[0], bytes[1], bytes[2], bytes[3]]) } else { IpAddr::from(bytes) };
+    Some(SocketAddr::new(ip.to_canonical(), u16::from_str_radix(port, 16).ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    #[test]
+    fn the_tables_of_the_kernel_name_addresses_of_both_families() {
+        let ones = [0x7f00_0001_u32, 1].map(|number| format!("{:08X}", u32::from_ne_bytes(number.to_be_bytes())));
+        for (text, address) in [
+            (format!("{}:0050", ones[0]), "127.0.0.1:80"),
+            (format!("{:024}{}:1F90", 0, ones[1]), "[::1]:8080"),
+            (format!("{:032}:1F90", 0), "[::]:8080"),
+        ] {
+            assert_eq!(address_in(&text), address.parse().ok(), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_what_a_log_says_from_the_start_on_counts_in_however_many_pieces() {
+        let mut log = tempfile::NamedTempFile::new().expect("a file");
+        log.write_all(b"Ready\n").expect("room");
+        let awaited = ReadinessSigns { port: None, text: Some("Ready".to_owned()) };
+        let mut probe = ReadinessProbe::new(awaited, Ports::OfProcess(0), log.path(), 6);
+        for (piece, is_ready) in [("", false), ("begins\nRea", false), ("d Re", false), ("ady", true)] {
+            log.write_all(piece.as_bytes()).expect("room");
+            probe.check();
+            assert_eq!(probe.is_ready(), is_ready, "{piece}");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Offers a supervisor the messages that directly follow its present one, which saves a round trip for each.
+//!
+//! Unlike in `ahead.rs`, no step overtakes that of another node, because nodes may share files. The master still
+//! executes the steps one by one, and must not notice between two of them that the program is further:
+//! - The supervisor declines the rest of a batch after a step that has an event or has written to the log.
+//! - There is no batch if the master may read the log, give an order, or end the node or the run between the steps.
+//!
+//! Deliberately missing: timers and later instants. Few steps would gain, because another node's step is usually next.
+
+use splitbrain_core::base::{NodeName, Time, limits};
+use splitbrain_core::node_options::ConsoleKind;
+use splitbrain_protocols::node::StepInput;
+
+use crate::queue::QueuedEvent;
+use crate::simulation::state::SimulatedCluster;
+
+/// The most messages that follow the first one of a batch.
+const MAX_OFFERS: u64 = 16;
+
+impl SimulatedCluster {
+    /// Offers the messages that follow `next`, which is executed now. The caller has nothing to do before `until`.
+    pub(super) fn offer_batch(&mut self, next: &QueuedEvent, until: Time) {
+        let (name, now) = (next.node(), self.now);
+        let is_message = |event: &QueuedEvent| matches!(event, QueuedEvent::Message(message) if message.to == name);
+        let is_followed = self.queue.events_until(now).next().is_some_and(|(_, event)| is_message(event));
+        if !(is_followed
+            && is_message(next)
+            && now < until
+            && self.may_batch(name)
+            && self.certain_input(next).is_some())
+        {
+            return;
+        }
+        for (index, (_, event)) in (1..=MAX_OFFERS).zip(self.queue.events_until(now)) {
+            if !is_message(event) {
+                break;
+            }
+            let Some(input) = self.certain_input(event) else { break };
+            let node = self.nodes.get_mut(name).expect("it runs");
+            let header = node.clock.show(now, node.steps + 1 + index);
+            if !node.stepped().is_some_and(|process| process.offer(header, StepInput::Input(input))) {
+                break;
+            }
+        }
+    }
+
+    fn may_batch(&mut self, name: NodeName) -> bool {
+        let is_undisturbed = self.watches.is_empty() && !self.ports.is_in_use();
+        let is_within_limits = self.steps.all + MAX_OFFERS < limits::EVENTS_IN_A_RUN
+            && self.steps.in_this_instant + MAX_OFFERS < limits::STEPS_IN_AN_INSTANT
+            && self.queue.length() < limits::EVENTS_DUE / 2;
+        let now = self.now;
+        let awaits_end_of_startup = self.awaits_end_of_startup(name);
+        let node = self.node(name);
+        let is_log_followed = awaits_end_of_startup
+            || node.readiness().is_some()
+            || node.console.as_ref().is_some_and(|it| it.kind == ConsoleKind::Terminal || it.awaited.is_some());
+        let takes_all = name.is_server() && node.runs() && node.pending_crash.is_none() && !node.disk.is_slow(now);
+        is_undisturbed && is_within_limits && takes_all && !is_log_followed
+    }
+}

@@ -1,0 +1,148 @@
+//! Sets the faults of disks, and answers questions about them and about scheduled crashes.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{DiskFault, UnusedFault};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
+use splitbrain_core::wording::NoEffect;
+
+use crate::clock::ClockError;
+use crate::queue::DeferredControl;
+use crate::run_error::RunError;
+use crate::simulation::state::SimulatedCluster;
+
+impl SimulatedCluster {
+    /// Puts a fault of a node's disk in force, or clears all. Returns the warnings about replaced and cleared faults
+    /// that had no effect.
+    ///
+    /// # Errors
+    /// If the files cannot be changed, or the node broke the protocol or died.
+    pub fn set_disk_fault(
+        &mut self,
+        name: NodeName,
+        fault: DiskFault,
+        line: usize,
+    ) -> Result<Vec<UnusedFault>, RunError> {
+        self.spawner.save_user_files(name);
+        if matches!(fault, DiskFault::Wipe) {
+            self.node(name).disk.program.has_saved_log = false;
+            self.report_file_change(name, &DiskOrder::Forget)?;
+        }
+        let node = self.node(name);
+        let room_before = node.disk.room();
+        let unused = node.disk.set_fault(fault, line)?.into_iter().map(|unused| unused.of(name)).collect();
+        let (room, is_alive) = (node.disk.room(), node.is_alive());
+        self.report_detached_file(name);
+        self.record(Event::Node(name, NodeEvent::DiskFault { fault, file: None }))?;
+        // The master does not intercept writes, so it tells the node when its disk becomes full or has space again.
+        if is_alive && room != room_before && !self.has_program_disk(name) {
+            let news = DeferredControl::DiskSpace(room);
+            if self.is_paused(name) { self.defer_control(name, news)? } else { self.deliver_control(name, &news)? }
+        }
+        Ok(unused)
+    }
+
+    /// Injects `flip` or `fail` into the files that a pattern selects. Returns warnings as [`Self::set_disk_fault`] does.
+    ///
+    /// # Errors
+    /// If the files cannot be changed.
+    pub fn set_file_fault(
+        &mut self,
+        name: NodeName,
+        fault: DiskFault,
+        pattern: &FilePattern,
+        line: usize,
+    ) -> Result<Vec<UnusedFault>, RunError> {
+        self.spawner.save_user_files(name);
+        let disk = &mut self.node(name).disk;
+        let (file, unused) = match fault {
+            DiskFault::Fail(access) => (None, disk.fail(FailingCalls { access, files: Some(pattern.clone()) }, line)),
+            DiskFault::Flip { offset } => match disk.flip_in(pattern, offset, line)? {
+                Some(file) => (Some(file), Vec::new()),
+                None => (None, vec![UnusedFault::new(line, "flip", NoEffect::NoFileWithByte(pattern.0.clone()))]),
+            },
+            _ => return self.set_disk_fault(name, fault, line),
+        };
+        self.record(Event::Node(
+            name,
+            NodeEvent::DiskFault { fault, file: Some(file.as_ref().unwrap_or(&pattern.0)) },
+        ))?;
+        self.report_detached_file(name);
+        if let (DiskFault::Flip { offset }, Some(file)) = (fault, file) {
+            self.report_file_change(name, &DiskOrder::Flipped { file, offset })?;
+        }
+        Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
+    }
+
+    fn report_detached_file(&mut self, name: NodeName) {
+        let Some(file) = self.node(name).disk.detached_file.take() else { return };
+        let message = self.services.render(format_args!(
+            "{file:?} of {name} has a hard link outside its data directory, so `flip` has changed a copy, which open \
+             descriptors do not see and whose earlier writes survive a crash; copy the file instead of linking it"
+        ));
+        self.unreported_gaps.push(Gap::warning(GapKind::DiskModelLimit, message));
+    }
+
+    /// Returns whether a fault of this server's disk is in force that can be cleared.
+    #[must_use]
+    pub fn has_disk_fault(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.has_fault())
+    }
+
+    /// Returns whether a crash of this node is ordered for later, or its clock is wrong.
+    #[must_use]
+    pub fn has_pending_fault(&self, name: NodeName) -> bool {
+        self.has_pending_crash(name) || self.nodes.get(name).is_some_and(|node| !node.clock.is_true())
+    }
+
+    /// Returns whether the clock of this node lets its timers take another time than they were set for.
+    #[must_use]
+    pub fn has_shifted_timers(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.clock.shifts_timers())
+    }
+
+    /// Returns how wrong the clock of this node is.
+    #[must_use]
+    pub fn clock_error(&self, name: NodeName) -> Option<ClockError> {
+        self.nodes.get(name).map(|node| node.clock.error())
+    }
+
+    /// Returns whether a crash of this node is ordered for later.
+    #[must_use]
+    pub fn has_pending_crash(&self, name: NodeName) -> bool {
+        self.nodes.get(name).and_then(|node| node.pending_crash.as_ref()).is_some_and(|crash| !crash.is_called_off)
+    }
+
+    /// Removes the order for a later crash of this node. Returns whether there was one.
+    pub fn cancel_crash(&mut self, name: NodeName) -> bool {
+        self.node(name).pending_crash.take_if(|crash| !crash.is_called_off).is_some()
+    }
+
+    /// Cancels all crashes that are ordered and have not happened yet.
+    pub fn call_off_crashes(&mut self) {
+        for crash in self.nodes.values_mut().filter_map(|node| node.pending_crash.as_mut()) {
+            crash.is_called_off = true;
+        }
+    }
+
+    /// Returns whether a fault has removed synced data from this server's disk, or prevented a sync.
+    #[must_use]
+    pub fn has_damaged_disk(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.is_damaged)
+    }
+
+    /// Returns whether a fault has removed only a part of the data on this server's disk. The server cannot notice
+    /// that, and may break promises that it made to others.
+    #[must_use]
+    pub fn has_gaps_on_disk(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.has_gaps)
+    }
+
+    /// Returns the warnings about all faults that are in force and have had no effect so far.
+    #[must_use]
+    pub fn unused_faults(&self) -> Vec<UnusedFault> {
+        let of_nodes = self.nodes.iter().flat_map(|(name, node)| node.unused_faults(name));
+        of_nodes.chain(self.switch.registry.unused_so_far()).collect()
+    }
+}

@@ -1,0 +1,160 @@
+//! Programs with a network of their own that end while their machines live on: others can still connect there, and are
+//! refused. The machine ends with the next start of the program, or when the script kills it.
+
+use nix::sys::signal::Signal;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{Death, Event, NodeEvent};
+use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
+use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_protocols::replicated::ReportedStatus;
+
+use crate::disk::NodeState;
+use crate::hosts::{HostedProcess, ProgramEnd, ReadinessSigns};
+use crate::run_error::RunError;
+use crate::runtime::Runtime;
+use crate::simulation::node::{DiskExit, NodeExit, SimulatedNode};
+use crate::simulation::state::SimulatedCluster;
+
+impl SimulatedCluster {
+    /// Returns whether a node is alive, and its program has not ended.
+    #[must_use]
+    pub fn runs_program(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(SimulatedNode::runs_program)
+    }
+
+    /// Sends a signal to the program of a live node with a network of its own, and to the processes of its group. Its
+    /// end is no surprise then. Returns whether there is such a program.
+    ///
+    /// # Errors
+    /// If the node broke the protocol, or died.
+    pub fn signal_program(&mut self, name: NodeName, signal: Signal) -> Result<bool, RunError> {
+        let node = self.node(name);
+        node.end_is_expected = true;
+        node.stop_signal = Some(signal);
+        if node.is_alive() && node.runtime == Runtime::SupervisedSockets {
+            self.order(name, &SupervisorOrder::Signal { number: signal as i32 })?;
+            return Ok(true);
+        }
+        Ok(node.device().map(|program| program.signal_program(signal)).is_some())
+    }
+
+    /// Notes a command that seems to signal the program. In real time the master cannot see who sends a signal.
+    pub(super) fn guess_signal_of_command(&mut self, name: NodeName, words: &[String]) {
+        let node = self.node(name);
+        node.end_is_expected |= words.iter().any(|word| word.contains("kill"));
+        let command = words.join(" ").to_uppercase();
+        let words: Vec<_> = command.split_whitespace().collect();
+        if words.iter().any(|word| ["KILL", "PKILL", "KILLALL"].contains(word)) {
+            let mut signals = words.iter().filter_map(|word| word.rsplit(['-', '=']).next());
+            let provokes_crash = signals.any(|word| {
+                CRASH_SIGNALS
+                    .iter()
+                    .any(|(name, number)| word.trim_start_matches("SIG") == *name || word.parse() == Ok(*number))
+            });
+            node.stop_signal = (!provokes_crash).then_some(Signal::SIGTERM);
+        }
+    }
+
+    /// Sets whether the end of a node's program would be no surprise. Returns what was set before.
+    pub fn expect_program_end(&mut self, name: NodeName, is_expected: bool) -> bool {
+        self.nodes.get_mut(name).is_some_and(|node| std::mem::replace(&mut node.end_is_expected, is_expected))
+    }
+
+    /// Returns whether no process of a program is left that was asked to end.
+    pub fn has_stopped(&mut self, name: NodeName) -> bool {
+        // In virtual time the supervisor reports the end of the program only then.
+        !self.runs_program(name)
+            && self.node(name).device().is_none_or(|program| program.processes_of_program().is_empty())
+    }
+
+    /// Takes note of the end of a program, if it has ended in the last step.
+    pub(super) fn find_program_end(&mut self, name: NodeName) -> Result<(), RunError> {
+        match self.node(name).supervisor().and_then(|supervisor| supervisor.program_end.take()) {
+            Some(end) => self.note_program_end(name, &end),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn note_program_end(&mut self, name: NodeName, end: &ProgramEnd) -> Result<(), RunError> {
+        if let Some(reason) = self.interruption.early_end() {
+            return Err(reason);
+        }
+        if let Some(full) = self.process(name).and_then(HostedProcess::full_disk) {
+            return Err(full.into());
+        }
+        let crash = self.shutdown_crash(name, end);
+        if self.node(name).program_has_ended {
+            // A process has outlived its wrapper.
+            self.exits.push(NodeExit { surprise: crash, ..NodeExit::of(name) });
+            return Ok(());
+        }
+        self.warn_of_exit_code(name, end);
+        let now = self.now;
+        let node = self.node(name);
+        if let Some(readiness) = node.readiness() {
+            readiness.awaited = ReadinessSigns::default();
+        }
+        node.program_has_ended = true;
+        node.status = ReportedStatus::default();
+        node.last_death = Some((Death::Ended, now));
+        // A client may just have done its job.
+        let is_expected = end.is_expected || node.end_is_expected || end.code == Some(0) && !name.is_server();
+        let log = self.log_since_start(name);
+        let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
+        self.record(Event::Node(name, event))?;
+        let is_awaited = self.watches.note_death(name);
+        let is_surprise = !is_expected && !is_awaited;
+        let has_disk = self.has_program_disk(name);
+        let cause = if is_surprise && has_disk { self.node(name).disk.exit_cause(NodeState::Running) } else { None };
+        let stderr_line = log.last().cloned().unwrap_or_default();
+        let disk_exit = cause.map(|cause| DiskExit { cause, how: Some(end.how.clone()), stderr_line, received: None });
+        let failure =
+            if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
+        let surprise =
+            if is_surprise && disk_exit.is_none() { Some(failure(name, end.how.clone(), log)) } else { None };
+        self.exits.push(NodeExit { disk_exit, surprise: crash.or(surprise), ..NodeExit::of(name) });
+        Ok(())
+    }
+
+    /// Returns the failure of a program that was asked to exit, and has crashed instead. A disk fault excuses that like
+    /// any other exit.
+    fn shutdown_crash(&mut self, name: NodeName, end: &ProgramEnd) -> Option<CommandFailure> {
+        let signal = Signal::try_from(end.crash_signal?).ok()?.as_str();
+        if !end.is_expected && self.node(name).stop_signal.is_none() {
+            // `expect exit` accepts any status.
+            if self.node(name).end_is_expected || self.responds_to_line(name) {
+                self.unreported_gaps.push(Gap::warning(
+                    GapKind::Other,
+                    self.services.render(format_args!("{name} crashed with {signal}; see its log")),
+                ));
+            }
+            return None;
+        }
+        if self.has_program_disk(name)
+            && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
+        {
+            let message = self.services.render(format_args!(
+                "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
+                cause.line
+            ));
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+            return None;
+        }
+        Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
+    }
+
+    /// An exit code after SIGTERM may be that of a panic, but correct programs use such codes too.
+    fn warn_of_exit_code(&mut self, name: NodeName, end: &ProgramEnd) {
+        if let Some(code @ 1..128) = end.code
+            && self.node(name).stop_signal == Some(Signal::SIGTERM)
+        {
+            let message = self.services.render(format_args!(
+                "{name} exited with code {code} after SIGTERM, so its shutdown may have failed; see its log, and exit \
+                 with 0 after a clean shutdown"
+            ));
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The events of a real-time run: the outputs of programs, between the events of the queue.
+
+use splitbrain_core::base::Time;
+use splitbrain_core::machine::{Packet, Payload};
+use splitbrain_core::trace::{MessageEnd, MessageName};
+use splitbrain_protocols::node::NodeOutput;
+
+use crate::hosts::ProgramOutput;
+use crate::protocol_error::Quoted;
+use crate::run_error::RunError;
+use crate::simulation::state::SimulatedCluster;
+use splitbrain_proxy::LinkEnds;
+
+impl SimulatedCluster {
+    /// Waits for an output of a program that runs in real time, and executes it. Meanwhile it probes whether started
+    /// programs are ready. Returns false if there was no output until the next event of the queue is due, or until
+    /// `until`. In virtual time there is none.
+    pub(super) fn run_programs(&mut self, until: Time) -> Result<bool, RunError> {
+        let until = self.queue.next_time().map_or(until, |due| due.min(until));
+        // Events that are due already come first. Otherwise programs that write lines without end would keep a
+        // command from ending.
+        while until > self.now {
+            let Some(run) = &mut self.wall_clock else { return Ok(false) };
+            if run.probe_readiness(&mut self.nodes) {
+                self.advance_time(self.present().min(until))?;
+                return Ok(true);
+            }
+            if let Some((name, output)) = run.read_programs(&mut self.nodes) {
+                let output = output.map_err(|error| self.node_failure(name, error))?;
+                self.count_step()?;
+                self.advance_time(self.present().min(until))?;
+                if let ProgramOutput::Ended(end) = output {
+                    self.note_program_end(name, &end)?;
+                } else if let ProgramOutput::Message(NodeOutput::Send { to, payload: packet @ Payload::Packet(_) }) =
+                    output
+                {
+                    // A packet for an address without a node is dropped, as on any network.
+                    if self.nodes.contains_key(to) {
+                        self.send_packet((name, to), packet)?;
+                    }
+                } else if let ProgramOutput::Message(message) = output {
+                    let number = self.next_message_number();
+                    if let NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } = &message {
+                        let message = MessageName { number, from: name, to: *to, kind: payload.kind() };
+                        self.record_outside(message, payload, MessageEnd::Departure, None)?;
+                    }
+                    let line = &|| Quoted::new(b"(a message from a program that runs in real time)");
+                    self.apply_effect(name, number, message, line)?;
+                }
+                self.assert_invariants();
+                return Ok(true);
+            }
+            if let Some(reason) = self.interruption.early_end() {
+                return Err(reason);
+            }
+            if self.interruption.cancellation().notice() {
+                return Err(RunError::Cancelled);
+            }
+            if run.wait(&mut self.nodes, until) {
+                return Ok(false);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Sends a packet. One with segmentation offload is split first if a fault of the link picks single packets.
+    fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
+        match &payload {
+            Payload::Packet(packet) if self.switch.picks_messages(link) => {
+                let device = self.node(link.0).device();
+                let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.segment(packet));
+                for part in parts {
+                    self.send(link, 0, Payload::packet(part))?;
+                }
+                Ok(())
+            }
+            _ => self.send(link, 0, payload),
+        }
+    }
+}

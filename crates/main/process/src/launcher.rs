@@ -1,0 +1,442 @@
+//! Starts the process of a node that reads and writes lines: a built-in one, or a user program.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, PipeWriter, Write as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::rc::{Rc, Weak};
+
+use nix::unistd::Pid;
+use splitbrain_container::{
+    DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
+    SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
+    receive_descriptors, send_configs, send_descriptors,
+};
+use splitbrain_core::base::log_target::PROCESSES;
+use splitbrain_core::base::placeholders::fill_in_with_sums;
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::run_directory::remove_tree;
+use splitbrain_core::wire::program_disk::DiskSetup;
+use splitbrain_files::NodeDirectories;
+use splitbrain_orchestrator::{Beginning, OptionRequirement, OutputPipe, Runtime, ServerProgram};
+use splitbrain_os::features::{HostFeature, allows_random_addresses};
+use splitbrain_os::platform::{LOCALE, platform};
+use splitbrain_os::{diagnostic_log, fixed_modes};
+use splitbrain_protocols::node::DATA_FOLDER;
+
+use crate::context::{LaunchContext, TimeMode};
+use crate::hash_seed::hash_seed;
+use crate::idle::IdleSlot;
+use crate::node_process::NodeProcess;
+use crate::pipes::NodePipes;
+use crate::private_folders::PrivateFolders;
+use crate::watchdog::Watchdog;
+
+/// The longest text in which a guard says why it could not enter its directories.
+const MAX_REASON_BYTES: usize = 1024;
+/// The capacity of a pipe for output. Node.js holds back what does not fit, and loses that if it exits.
+const OUTPUT_PIPE_BYTES: usize = 1 << 18;
+
+/// Everything that it takes to start the process of one node, once or several times.
+pub(super) struct Launcher {
+    pub name: NodeName,
+    pub program: ServerProgram,
+    /// The file for the node's standard error.
+    pub log: PathBuf,
+    /// The directory for the files of a server.
+    pub data: Option<PathBuf>,
+    /// Saves the user's files in `data`. It must end with the run, so it is not owned here.
+    pub directories: Weak<NodeDirectories>,
+    pub context: LaunchContext,
+    pub watchdog: Rc<Watchdog>,
+    pub beginning: Beginning,
+    /// The simulated disk that a supervisor gives the program, and the file for its undo log.
+    pub disk: Option<(DiskSetup, PathBuf)>,
+    pub confinement: Option<Rc<dyn Confinement>>,
+}
+
+/// Keeps programs that nobody trusts away from the machine and from each other.
+pub trait Confinement {
+    /// Makes the directory of a node, before any file is written there.
+    ///
+    /// # Errors
+    /// The directory cannot be made.
+    fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
+
+    /// Moves a node's copy of the program's directory into its data directory, where a simulated disk covers it.
+    ///
+    /// # Errors
+    /// The files cannot be moved.
+    fn move_copy(&self, node: NodeName, data: &std::path::Path) -> std::io::Result<()>;
+
+    /// Removes the files of all nodes, for another attempt at the run.
+    ///
+    /// # Errors
+    /// A file cannot be removed.
+    fn reset(&self) -> io::Result<()>;
+
+    /// Returns the words that run the words after them in confinement. The master has made all directories of the node.
+    ///
+    /// # Errors
+    /// A directory cannot be made.
+    fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError>;
+}
+
+impl Launcher {
+    /// Returns the command line of the program, if it is one of the user's.
+    pub fn user_program(&self) -> Option<&[String]> {
+        if self.name.is_server() { Some(&self.program.piped()?.words) } else { None }
+    }
+
+    /// Returns how the program keeps time, or `None` if that is not known. Built-in nodes accept lockstep.
+    /// If an option needs the supervisor, no other runtime counts as known, so that a first start refuses it.
+    pub fn known_runtime(&self) -> Option<Runtime> {
+        let runtimes = self.context.runtimes.borrow();
+        let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| runtimes.get(command).copied());
+        known.filter(|runtime| *runtime == Runtime::Supervised || self.supervisor_option().is_none())
+    }
+
+    /// Returns an option of this node that only the supervisor can apply.
+    pub fn supervisor_option(&self) -> Option<&'static str> {
+        self.program.spec_of(self.name)?.option_requiring(OptionRequirement::Supervisor)
+    }
+
+    /// Notes how the program keeps time, for its next starts.
+    pub fn note(&self, runtime: Runtime) {
+        if let Some(command) = self.user_program() {
+            self.context.runtimes.borrow_mut().insert(command.to_vec(), runtime);
+        }
+    }
+
+    /// Starts the process, with the log as its standard error.
+    ///
+    /// # Errors
+    /// The log or a shim cannot be written, or the kernel refuses to start a process.
+    pub fn start(&self, runtime: Runtime) -> Result<NodePipes, SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts as {runtime:?}", self.name, self.beginning.now);
+        match self.user_program() {
+            Some(program) => self.start_program(program, runtime),
+            None => self.spawn(self.built_in_command()?, NodeProcess::Node, ""),
+        }
+    }
+
+    /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands.
+    /// Returns the node's private directories.
+    ///
+    /// # Errors
+    /// See [`Launcher::start`]. The kernel may also refuse the directories.
+    pub fn start_with_network(
+        &self,
+        network: NetworkConfig,
+        variables: &[(String, String)],
+        words: &[String],
+        folders: &PrivateFolders<'_>,
+    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
+        log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
+        let mut command = self.guard_command()?;
+        diagnostic_log::pass_to(&mut command);
+        if let Some(name) = &folders.mounts.user {
+            command.envs(NodeUser { name }.variables());
+            for variable in PLACES_OF_USER {
+                command.env_remove(variable);
+            }
+        }
+        command.args(self.confining_command()?.into_iter().map(|word| folders.for_helper(word)));
+        command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| folders.renamed(word)));
+        command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
+        let config = encode_config(&folders.applied_to(self.supervisor_config(Some(network), &mut command)?));
+        let Some(emulated) = &folders.emulated else { return self.spawn_with_mounts(command, folders, &config) };
+        let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.not_started());
+        let directories = [open(0)?, open(1)?, open(2)?];
+        let guard = GuardConfig { ipc_keys: Some(emulated.ipc_keys.clone()), ..GuardConfig::new(Guarded::Helper) };
+        Ok((self.spawn(command, NodeProcess::Guard, &(encode_config(&guard) + &config))?, directories))
+    }
+
+    /// Starts a guard that mounts private directories, and returns it with them.
+    fn spawn_with_mounts(
+        &self,
+        command: Command,
+        folders: &PrivateFolders<'_>,
+        config: &str,
+    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
+        let log_length = self.log_length();
+        let (mut child, socket) = spawn_with_socket(command, folders).map_err(self.not_started())?;
+        send_configs(&mut child, config);
+        // This comes before the wait, so that an interruption or an early return ends the guard.
+        let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
+        let mut reason = [0; MAX_REASON_BYTES];
+        let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
+        let reason = if length == 0 { "it has exited".into() } else { String::from_utf8_lossy(&reason[..length]) };
+        Ok((pipes, files.try_into().map_err(|_| self.not_started()(io::Error::other(reason)))?))
+    }
+
+    fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
+        let Some(confinement) = &self.confinement else { return Ok(Vec::new()) };
+        // The log has to be there, so that the program can be made its owner.
+        open_log(&self.log)?;
+        confinement.command(self.name)
+    }
+
+    fn not_started(&self) -> impl FnOnce(io::Error) -> SystemError {
+        SystemError::while_trying(|| format!("start the process of {}", self.name))
+    }
+
+    fn spawn(
+        &self,
+        mut command: Command,
+        kind: fn(Pid) -> NodeProcess,
+        configs: &str,
+    ) -> Result<NodePipes, SystemError> {
+        let log_length = self.log_length();
+        log::debug!(target: PROCESSES, "{} runs {:?}", self.name, command.get_args().collect::<Vec<_>>());
+        let mut child = platform().spawn(&mut command).map_err(self.not_started())?;
+        send_configs(&mut child, configs);
+        self.take_over(child, kind, log_length)
+    }
+
+    /// Returns the length of the log, which holds the lines of earlier incarnations.
+    pub fn log_length(&self) -> u64 {
+        fs::metadata(&self.log).map_or(0, |log| log.len())
+    }
+
+    /// Takes over the pipes of a process that was started when the log had `log_length` bytes.
+    fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
+        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.context.interruption.clone());
+        let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
+        pipes.is_debugged = self.context.debugger.as_ref().is_some_and(|hook| hook.node == Some(self.name));
+        pipes.log_length = log_length;
+        pipes.log_tail = self.context.log_tail;
+        Ok(pipes)
+    }
+
+    /// Lets a failure ask this supervisor for stacks.
+    pub fn collect_stacks_of(&self, supervisor: &NodePipes) {
+        if let Some(collector) = &self.context.stacks
+            && let Some(files) = self.stack_files()
+        {
+            collector.add(self.name, supervisor.process, files);
+        }
+    }
+
+    fn stack_files(&self) -> Option<StackFiles> {
+        Some(StackFiles { directory: std::path::absolute(self.log.parent()?).ok()?.into() })
+    }
+
+    fn supervisor_config(
+        &self,
+        network: Option<NetworkConfig>,
+        command: &mut Command,
+    ) -> Result<SupervisorConfig, SystemError> {
+        let Beginning { now, date, seed, incarnation, .. } = self.beginning;
+        let spec = self.program.spec_of(self.name).expect("a supervised node has a `run` line");
+        let debug_link = match &self.context.debugger {
+            Some(hook) => hook.link(self.name, incarnation, command)?,
+            None => None,
+        };
+        Ok(SupervisorConfig {
+            debug_link,
+            loops: self.context.loops.for_node(seed, self.name, incarnation),
+            name: self.name,
+            now,
+            date,
+            seed,
+            incarnation: incarnation.0.into(),
+            // The supervisor ends a program that computes forever before the master does, because it can say where.
+            step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
+            may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
+            file_times: RawPath::from(self.context.file_times.path()),
+            stacks: self.context.stacks.as_ref().and(self.stack_files()),
+            options: spec.options_of(self.name),
+            syscall_log: self.syscall_log(),
+            network,
+            emulated_mounts: None,
+            disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
+        })
+    }
+
+    pub fn syscall_log(&self) -> Option<SyscallLogConfig> {
+        self.context.syscall_logs.as_ref()?.config_of(self.name, self.beginning.incarnation)
+    }
+
+    /// Returns the slot in which the process may wait for the next run.
+    pub fn idle_slot(&self) -> Option<IdleSlot> {
+        // A supervisor gets its options only when it starts.
+        if self.supervisor_option().is_some() {
+            return None;
+        }
+        Some(self.context.idle.as_ref()?.place(self.name, self.user_program()?, hash_seed(self.name, self.beginning)))
+    }
+
+    /// Returns the command of `master node` in this role, without the arguments of the role.
+    fn command(&self, role: &str) -> Result<Command, SystemError> {
+        let mut command = node_command(&self.context.executable, std::process::id());
+        fix_environment(&mut command);
+        command.arg0(self.name.to_string()).arg(role);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(open_log(&self.log)?);
+        Ok(command)
+    }
+
+    /// Returns the command of a guard, without its program. The program inherits the guard's environment.
+    fn guard_command(&self) -> Result<Command, SystemError> {
+        if self.context.time_mode != TimeMode::Wall && !allows_random_addresses() {
+            self.context.warn_if_lacking(HostFeature::FixedAddresses);
+        }
+        let mut command = self.command("guard")?;
+        platform().detach_guard(command.arg("--"));
+        Ok(command)
+    }
+
+    /// Starts a user program that has no network, under a guard.
+    fn start_program(&self, program: &[String], runtime: Runtime) -> Result<NodePipes, SystemError> {
+        let mut command = self.guard_command()?;
+        command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
+        if runtime == Runtime::Shim {
+            command.envs(self.context.shims.environment()?);
+        }
+        command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
+        command.args(self.confining_command()?);
+        let words = program.iter().map(|word| fill_in_with_sums(word, self.name));
+        if runtime == Runtime::Supervised {
+            command.args(SUPERVISOR_COMMAND).args(words);
+            diagnostic_log::pass_to(&mut command);
+            let configs = encode_config(&GuardConfig::new(Guarded::Helper))
+                + &encode_config(&self.supervisor_config(None, &mut command)?);
+            return self.spawn(command, NodeProcess::Guard, &configs).inspect(|pipes| self.collect_stacks_of(pipes));
+        }
+        if let Some(log) = self.syscall_log() {
+            // It exists only if an attempt under the supervisor has failed, which is no part of the run.
+            let _ = fs::remove_file(&log.file);
+        }
+        command.args(words);
+        let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
+        // Without a supervisor, only a pipe keeps the program from truncating its log.
+        let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.not_started())?;
+        command.stderr(stderr);
+        let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))?;
+        pipes.log_pipe = Some(log_pipe);
+        Ok(pipes)
+    }
+
+    /// Returns the command of a built-in node.
+    fn built_in_command(&self) -> Result<Command, SystemError> {
+        let (role, protocol, bug) = match &self.program {
+            ServerProgram::Protocol(protocol) if self.name.is_server() => {
+                ("server", Some(protocol.name), self.context.planted_bug)
+            }
+            program => ("client", program.protocol_of_clients(), None),
+        };
+        let mut command = self.command(role)?;
+        // Signals of a terminal go to its whole process group, and are meant for the master only.
+        command.process_group(0).envs(SMALL_ALLOCATOR).args(protocol).args(&self.data).args(bug);
+        Ok(command)
+    }
+
+    /// Removes the files that a failed start of the program has left.
+    ///
+    /// # Errors
+    /// The directory cannot be emptied.
+    pub fn forget_files(&self) -> Result<(), SystemError> {
+        let Some(data) = &self.data else { return Ok(()) };
+        if let Some(directories) = self.directories.upgrade() {
+            directories.save_data();
+        }
+        let emptied = remove_tree(data).and_then(|()| fixed_modes::create_dir_all(data));
+        emptied.map_err(SystemError::while_trying(|| format!("empty the directory {}", data.display())))
+    }
+
+    /// Empties the log, and returns what it held.
+    pub fn take_log(&self) -> Vec<u8> {
+        let text = fs::read(&self.log).unwrap_or_default();
+        // An error is ignored: lines too many in a log are no reason to end a run.
+        let _ = fs::write(&self.log, "");
+        text
+    }
+
+    /// Replaces the log by what [`Launcher::take_log`] has returned.
+    pub fn put_log_back(&self, text: &[u8]) {
+        // An error is ignored, as in `take_log`.
+        let _ = fs::write(&self.log, text);
+    }
+}
+
+/// Returns the encoded configuration of a guard that creates namespaces.
+pub(super) fn guard_config(namespaces: &NodeNamespaces) -> String {
+    encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), ..GuardConfig::new(Guarded::Helper) })
+}
+
+/// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
+/// pipe that replaces the socket. The command is dropped here, so that the socket ends with the guard.
+fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::Result<(Child, UnixStream)> {
+    let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
+    (&socket).write_all(guard_config(&folders.mounts).as_bytes())?;
+    let files: Vec<_> = folders.kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
+    // Descriptors travel only with at least one byte.
+    send_descriptors(&socket, &files, b"-")?;
+    let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
+    child.stdin = Some(OwnedFd::from(input).into());
+    Ok((child, socket))
+}
+
+/// Returns a pipe to a file, with the end for a program.
+pub(super) fn output_pipe(file: File) -> io::Result<(OutputPipe, PipeWriter)> {
+    let (pipe, writer) = OutputPipe::to_file(file)?;
+    platform().enlarge_pipe(&writer, OUTPUT_PIPE_BYTES);
+    Ok((pipe, writer))
+}
+
+pub(super) fn open_log(path: &Path) -> Result<File, SystemError> {
+    fixed_modes::append(path).map_err(SystemError::while_trying(|| format!("open the log {}", path.display())))
+}
+
+/// Returns the error for an option of `run` that cannot work in this run.
+pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
+    SystemError { attempt: format!("apply the `run` option `{option}`"), source: io::Error::other(reason.to_owned()) }
+}
+
+/// The variables of the user's environment that nodes keep. They name the places of programs, toolchains, libraries and
+/// caches: without them `go run` has no cache, and `cargo` or `java` may not be found. They do not change what a
+/// program does.
+const PLACES: [&str; 25] = [
+    "PATH",
+    "HOME",
+    "TMPDIR",
+    "XDG_CACHE_HOME",
+    "XDG_CONFIG_HOME",
+    "XDG_DATA_HOME",
+    "LD_LIBRARY_PATH",
+    "DYLD_LIBRARY_PATH",
+    "DEVELOPER_DIR",
+    "SDKROOT",
+    "GOROOT",
+    "GOPATH",
+    "GOCACHE",
+    "GOMODCACHE",
+    "GOTOOLCHAIN",
+    "JAVA_HOME",
+    "NVM_DIR",
+    "NODE_PATH",
+    "PYENV_ROOT",
+    "PYENV_VERSION",
+    "PYTHONPATH",
+    "VIRTUAL_ENV",
+    "CARGO_HOME",
+    "RUSTUP_HOME",
+    "RUSTUP_TOOLCHAIN",
+];
+
+/// The `PLACES` that a [`NodeUser`] does not inherit. Their defaults are its own `/tmp` and home.
+const PLACES_OF_USER: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
+
+/// Gives a command an environment that is equal on every machine, apart from `PLACES`.
+pub fn fix_environment(command: &mut Command) {
+    command.env_clear().env("LANG", LOCALE).env("LC_ALL", LOCALE).env("TZ", "UTC").env("PYTHONHASHSEED", "0");
+    // A step is over when its output has arrived, so Python must not buffer it.
+    command.env("PYTHONUNBUFFERED", "1");
+    // Without the variable HOME, as in some containers, the user database has the directory.
+    command.envs(std::env::home_dir().map(|home| ("HOME", home)));
+    command.envs(PLACES.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+}

@@ -1,0 +1,72 @@
+//! Runs the nodes of a simulated cluster as child processes of `master`. It leaves out the event queue and the links,
+//! which are in splitbrain-orchestrator, and what happens inside a node's process, which is in splitbrain-container and
+//! splitbrain-supervisor.
+//!
+//! [`Processes`] (`process.rs`) is the [`Spawner`](splitbrain_orchestrator::Spawner). It returns one of three hosts:
+//!
+//! | host | node |
+//! |---|---|
+//! | `process_host.rs` | a process that works in steps of virtual time, with or without its own network |
+//! | `wall_clock_host.rs` | a Maelstrom program in real time |
+//! | `networked/device_host.rs` | a program with its own network, in real time |
+//!
+//! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `context.rs` remembers the
+//!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
+//!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
+//! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
+//!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls. `batch.rs`
+//!   sends a supervisor several lines at once.
+//! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
+//! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
+//!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
+//!   listens on a socket, and `stalled.rs` whether it can continue without input.
+//! - `reruns.rs` resets the files of a run that starts again.
+//! - `stacks/` saves the stacks of supervised programs when a run fails.
+//! - `removal.rs` removes the temporary directory even if the master is killed. `project_copy.rs` gives a node
+//!   its own copy of the working directory. splitbrain-files looks after the user's own files.
+
+mod activity;
+mod batch;
+mod context;
+mod cpus;
+mod debugging;
+mod file_times;
+mod hash_seed;
+mod idle;
+mod launcher;
+mod listener;
+mod log_tail;
+mod networked;
+mod node_line;
+mod node_process;
+mod pipes;
+mod private_folders;
+mod process;
+mod process_host;
+mod project_copy;
+mod removal;
+mod reruns;
+mod shims;
+mod signals;
+mod stacks;
+mod stalled;
+mod starting;
+mod syscall_logs;
+mod timer_thread;
+mod wall_clock_host;
+mod wall_limit;
+mod watchdog;
+
+pub use context::TimeMode;
+pub use cpus::keep_to_processor;
+pub use debugging::DebugHook;
+pub use launcher::{Confinement, fix_environment};
+pub use log_tail::last_lines;
+pub use process::{Processes, UNDO_LOG_DIRECTORY};
+pub use removal::Removal;
+pub use reruns::{LOOPS_FILE, read_loops};
+pub use signals::listen_for_signals;
+pub use splitbrain_files::SAVED_FILES;
+pub use stacks::STACKS_FILE;
+pub use syscall_logs::SyscallLogs;
+pub use wall_limit::WallLimit;

@@ -1,0 +1,156 @@
+//! The hosts file with which nodes find each other, and the addresses of services outside.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+
+use splitbrain_container::{AdapterCommands, GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
+use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
+use splitbrain_core::base::{NamedServices, NodeName, OutsideService, SystemError};
+use splitbrain_orchestrator::{Servers, fill_in_with_network};
+use splitbrain_os::fixed_modes;
+
+/// The file `/etc/hosts` of the nodes, which all of them share.
+#[derive(Default)]
+pub struct HostsFile {
+    /// All nodes that have addresses.
+    pub names: Vec<NodeName>,
+    /// The names that the user has given servers, besides those of the nodes.
+    pub aliases: BTreeMap<NodeName, Vec<String>>,
+    /// The named services, whose names are hostnames too.
+    pub services: NamedServices,
+    /// The hosts outside of the run that some nodes may use.
+    pub outside: Vec<String>,
+    /// Whether the names of nodes stand for addresses of IPv6, too. Programs that do not reach a node then try both.
+    pub is_dual: bool,
+    /// Whether all names stand for `127.0.0.1`.
+    pub is_localhost: bool,
+    pub path: PathBuf,
+    /// What `{servers:PATTERN}` stands for in the `run` line of each server.
+    pub peers: BTreeMap<NodeName, ServerPeers>,
+}
+
+/// The servers that were there when a server first ran its command, and those that have run the same one since.
+#[derive(Default)]
+pub struct ServerPeers {
+    command: Vec<String>,
+    servers: BTreeSet<NodeName>,
+}
+
+impl HostsFile {
+    /// Adds nodes, and the hosts of services outside of the run. Nodes that run already find them too.
+    pub fn add(&mut self, names: &[NodeName], services: &[OutsideService]) -> Result<(), SystemError> {
+        for service in services {
+            if !self.outside.contains(&service.name) {
+                self.outside.push(service.name.clone());
+            }
+        }
+        self.names.extend(names);
+        self.names.sort_unstable();
+        self.names.dedup();
+        let nodes = self.names.iter().map(|node| {
+            let address = self.address_of()(*node);
+            let mut names = vec![node.to_string()];
+            names.extend(self.aliases.get(node).into_iter().flatten().cloned());
+            if let Some(service) = self.services.of(*node) {
+                let of_service = [self.services.name_of(*node), service.name.clone()];
+                names.retain(|name| !of_service.contains(name));
+                // A reverse lookup returns the first name, which must be the hostname.
+                names.splice(..0, of_service);
+            }
+            let lines = names.into_iter().map(|name| {
+                let v6 = if self.is_dual { format!("{} {name}\n", ipv6_of(address)) } else { String::new() };
+                format!("{address} {name}\n{v6}")
+            });
+            lines.collect::<String>()
+        });
+        let outside =
+            self.outside.iter().enumerate().map(|(number, name)| format!("{} {name}\n", relay_address(number)));
+        let v6 = if self.is_localhost { "::1 ip6-localhost ip6-loopback\n" } else { "" };
+        let text = format!("127.0.0.1 localhost\n{v6}") + &nodes.chain(outside).collect::<String>();
+        let attempt = || format!("write the file {}", self.path.display());
+        if let Some(directory) = self.path.parent() {
+            fixed_modes::create_dir_all(directory).map_err(SystemError::while_trying(attempt))?;
+        }
+        let write = || {
+            // The file is overwritten and not replaced, because it is mounted in each node.
+            fixed_modes::write(&self.path, &text)?;
+            // These are mounted as well. They are where splitbrain-container looks for them.
+            fixed_modes::write(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
+            fixed_modes::write(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
+            fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
+        };
+        write().map_err(SystemError::while_trying(attempt))
+    }
+
+    /// Returns an alias of a server that also stands for a server of another service.
+    pub fn ambiguous_alias(&self, server: NodeName) -> Option<&String> {
+        let service_of = |node| self.services.of(node).map(|service| &service.name);
+        self.aliases.get(&server)?.iter().find(|alias| {
+            let holders = self.aliases.iter().filter(|(_, aliases)| aliases.contains(alias)).map(|(node, _)| *node);
+            holders.chain(self.services.resolve(alias)).any(|other| service_of(other) != service_of(server))
+        })
+    }
+
+    /// Notes that the servers among these nodes, which were added before, start with this command.
+    pub fn note_command(&mut self, names: &[NodeName], command: &[String]) {
+        let starting = || names.iter().copied().filter(|name| name.is_server());
+        for server in starting() {
+            let peers = self.peers.entry(server).or_default();
+            if peers.command != command {
+                peers.command = command.to_vec();
+                peers.servers.extend(self.names.iter().filter(|name| name.is_server()));
+            }
+        }
+        for peers in self.peers.values_mut().filter(|peers| peers.command == command) {
+            peers.servers.extend(starting());
+        }
+    }
+
+    /// Replaces the placeholders in a word of a node's `run` line. A restart adds no server of another program to it.
+    pub fn fill_in_at_start(&self, word: &str, node: NodeName, data: &Path) -> String {
+        let Some(peers) = self.peers.get(&node) else { return self.fill_in(word, node, data) };
+        let names: Vec<_> = peers.servers.iter().copied().collect();
+        fill_in_with_network(
+            word,
+            node,
+            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            data,
+        )
+    }
+
+    /// Returns the route from a node to a service outside, whose host was added before.
+    pub fn route_to(&self, service: &OutsideService) -> RelayRoute {
+        let number = self.outside.iter().position(|name| *name == service.name).expect("it was added");
+        let from = SocketAddrV4::new(relay_address(number), service.port);
+        RelayRoute { from, to: (service.host.clone(), service.host_port) }
+    }
+
+    /// Replaces the placeholders in a word of a server, whose directory `{data}` is `data`.
+    pub fn fill_in(&self, word: &str, server: NodeName, data: &Path) -> String {
+        let names: Vec<_> = self.names.iter().copied().filter(|name| name.is_server()).collect();
+        fill_in_with_network(
+            word,
+            server,
+            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            data,
+        )
+    }
+
+    /// Returns the command line of an adapter for each server. `data` is `{data}` of the node at which they run.
+    pub fn adapter_commands(&self, words: &[String], data: &Path) -> AdapterCommands {
+        let command = |server: NodeName| words.iter().map(|word| self.fill_in(word, server, data)).collect();
+        let servers = self.names.iter().filter(|name| name.is_server());
+        servers.map(|server| (server.to_string(), command(*server))).collect()
+    }
+
+    /// Returns the function that gives the address for the name of a node.
+    fn address_of(&self) -> fn(NodeName) -> Ipv4Addr {
+        if self.is_localhost { |_| Ipv4Addr::LOCALHOST } else { address_of }
+    }
+}
+
+/// Returns the address for a host outside. It is in the loopback network of each node, where a relay listens.
+fn relay_address(number: usize) -> Ipv4Addr {
+    Ipv4Addr::from_bits(FIRST_RELAY.to_bits() + u32::try_from(number).expect("as many as a line holds"))
+}

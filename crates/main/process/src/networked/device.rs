@@ -1,0 +1,83 @@
+//! The network device of a node, which the master gets from the node's guard.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use splitbrain_container::{NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_orchestrator::OutputPipe;
+use splitbrain_os::features::HostFeature;
+
+use crate::launcher::{guard_config, output_pipe};
+
+/// A node that was started, and whose guard may still be making the network.
+pub struct StartedNode {
+    child: Child,
+    /// The length that the log of the node had before this start.
+    pub log_start: u64,
+    pub log_pipe: OutputPipe,
+    socket: UnixStream,
+}
+
+/// The network of a node.
+pub struct NodeNetwork {
+    pub device: File,
+    /// The pid of the first process in the namespaces of the node.
+    pub first: i32,
+}
+
+impl StartedNode {
+    /// Starts a guard that makes a network. `private_tmp` is the `/tmp` of the node's last incarnation.
+    pub fn start(
+        namespaces: &NodeNamespaces,
+        command: &mut Command,
+        log: File,
+        private_tmp: Option<&OwnedFd>,
+    ) -> Result<Self, SystemError> {
+        let attempt = || format!("start {}", namespaces.name);
+        let (socket, theirs) = UnixStream::pair().map_err(SystemError::while_trying(attempt))?;
+        let log_start = log.metadata().map_err(SystemError::while_trying(attempt))?.len();
+        let (log_pipe, stderr) = output_pipe(log).map_err(SystemError::while_trying(attempt))?;
+        command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(stderr);
+        let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
+        send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
+        let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
+        send_configs(&mut child, &guard_config(namespaces));
+        Ok(Self { child, log_start, log_pipe, socket })
+    }
+
+    /// Waits until the guard has sent the network device, and the node's private directories.
+    /// From then on the socket serves as the child's output, because it ends with the node.
+    pub fn await_network(self, name: NodeName) -> Result<(Child, NodeNetwork, [OwnedFd; 3]), SystemError> {
+        let Self { mut child, socket, .. } = self;
+        let received = receive_device(&socket).and_then(|(network, directories)| {
+            fcntl(&network.device, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+            Ok((network, directories))
+        });
+        let (network, directories) =
+            received.map_err(SystemError::while_trying(|| format!("create a network namespace for {name}")))?;
+        child.stdout = Some(ChildStdout::from(OwnedFd::from(socket)));
+        Ok((child, network, directories))
+    }
+}
+
+fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])> {
+    let mut text = [0; 1024];
+    let (length, files) = receive_descriptors(socket, &mut text)?;
+    let text = String::from_utf8_lossy(&text[..length]).into_owned();
+    match (<[OwnedFd; 4]>::try_from(files), text.parse()) {
+        (Ok([device, directories @ ..]), Ok(first)) => {
+            Ok((NodeNetwork { device: File::from(device), first }, directories))
+        }
+        _ if text.is_empty() => Err(io::Error::other("its guard process has exited")),
+        _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
+            Some(refusal) => format!("{refusal}; {}", HostFeature::NetworkDevices.remedy()),
+            None => text,
+        })),
+    }
+}

@@ -1,0 +1,102 @@
+//! The private directories of a supervised node with a network, and the paths that follow from them.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+use std::{fs, io};
+
+use splitbrain_container::{
+    DiskConfig, EmulatedMounts, FOLDER_OF_NODES, NetworkConfig, NodeNamespaces, SupervisorConfig,
+};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_os::temporary::TemporaryDirectory;
+
+/// What a node finds in its private directories.
+pub(super) struct PrivateFolders<'a> {
+    pub mounts: NodeNamespaces,
+    /// The `/tmp` of the node's last start.
+    pub kept_tmp: Option<&'a OwnedFd>,
+    /// `None` if the kernel mounts the directories.
+    pub emulated: Option<EmulatedMounts>,
+}
+
+impl PrivateFolders<'_> {
+    fn nodes(&self) -> &Path {
+        self.mounts.nodes.as_ref().expect("a supervised node mounts the directory of nodes")
+    }
+
+    /// Rewrites host paths in an argument of the program to the node's mount point.
+    pub fn renamed(&self, word: &str) -> String {
+        word.replace(&*self.nodes().to_string_lossy(), FOLDER_OF_NODES)
+    }
+
+    /// Does the same for a process above the supervisor, which sees only real mounts.
+    pub fn for_helper(&self, word: OsString) -> OsString {
+        if self.emulated.is_some() { word } else { self.renamed(&word.to_string_lossy()).into() }
+    }
+
+    /// Rewrites the host paths in a configuration. The patterns are exhaustive, so that new fields get noticed.
+    pub fn applied_to(&self, mut config: SupervisorConfig) -> SupervisorConfig {
+        let (mut of_supervisor, mut paths) = (vec![&mut config.file_times], Vec::new());
+        of_supervisor.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
+        of_supervisor.extend(config.stacks.as_mut().map(|files| &mut files.directory));
+        of_supervisor.extend(config.syscall_log.as_mut().map(|log| &mut log.file));
+        if let Some(network) = &mut config.network {
+            let NetworkConfig {
+                hostname: _,
+                services: _,
+                address: _,
+                hosts,
+                output_directory,
+                project_directory,
+                copied_project: _,
+                working_directory,
+                access,
+            } = network;
+            of_supervisor.extend([hosts, output_directory]);
+            paths.extend(project_directory.iter_mut().chain(working_directory));
+            let commands = match access {
+                Some(Access::Adapter(commands)) => commands.values_mut().collect(),
+                Some(Access::Commands(ClientCommands { read, write })) => vec![read, write],
+                Some(Access::Gateway(..)) | None => Vec::new(),
+            };
+            for word in commands.into_iter().flatten() {
+                *word = self.renamed(word);
+            }
+        }
+        if self.emulated.is_none() {
+            paths.extend(of_supervisor);
+        }
+        for path in paths {
+            if let Ok(inside) = path.strip_prefix(self.nodes()) {
+                *path = Path::new(FOLDER_OF_NODES).join(inside).into();
+            }
+        }
+        SupervisorConfig { emulated_mounts: self.emulated.clone(), ..config }
+    }
+}
+
+/// The directories behind the emulated mounts of a run. They exist until this is dropped.
+#[derive(Default)]
+pub(super) struct EmulatedFolders(BTreeMap<NodeName, BackingDirectories>);
+
+struct BackingDirectories {
+    lasting: TemporaryDirectory,
+    /// Those of the node's last two starts, latest first. The user's files are saved from one after the next start.
+    volatile: Vec<TemporaryDirectory>,
+}
+
+impl EmulatedFolders {
+    /// Creates the directories for a start of a node, within its own `directory`.
+    pub fn create(&mut self, name: NodeName, directory: &Path, node: &NodeNamespaces) -> io::Result<EmulatedMounts> {
+        let lasting = || TemporaryDirectory::adopt(directory.join(EmulatedMounts::DIRECTORY));
+        let BackingDirectories { lasting, volatile } =
+            self.0.entry(name).or_insert_with(|| BackingDirectories { lasting: lasting(), volatile: Vec::new() });
+        fs::create_dir_all(lasting.path())?;
+        volatile.truncate(1);
+        volatile.insert(0, TemporaryDirectory::new_in(lasting.path())?);
+        EmulatedMounts::create(node, lasting.path(), volatile[0].path())
+    }
+}

@@ -1,0 +1,119 @@
+//! Copies the master's working directory for a node, so that the files that its program writes reach neither the
+//! user's directory nor the next run.
+//!
+//! What is large and only read is linked instead: see [`is_linked_in_project`].
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use splitbrain_container::is_linked_in_project;
+use splitbrain_os::fixed_modes;
+
+/// The limits of a copy. Each node of each run gets one.
+const MAX_ENTRIES: u64 = 10_000;
+const MAX_BYTES: u64 = 100 << 20;
+
+/// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
+///
+/// # Errors
+/// The working directory exceeds a limit, or a file cannot be copied.
+pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
+    if fs::read_dir(to)?.next().is_some() {
+        return Ok(());
+    }
+    let root = Path::new(".").canonicalize()?;
+    let (nodes, temporary) = (nodes.canonicalize()?, std::env::temp_dir().canonicalize().unwrap_or_default());
+    ProjectCopy { root: root.clone(), nodes, temporary, entries: 0, bytes: 0 }.directory(&root, to)
+}
+
+struct ProjectCopy {
+    root: PathBuf,
+    nodes: PathBuf,
+    temporary: PathBuf,
+    entries: u64,
+    bytes: u64,
+}
+
+impl ProjectCopy {
+    fn directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            let (from, to) = (entry.path(), to.join(entry.file_name()));
+            // Python would write its cache through a link.
+            if entry.file_name() == "__pycache__" || self.belongs_to_a_run(&from) {
+                continue;
+            }
+            match entry.metadata().and_then(|file| self.entry(&from, &file, &to)) {
+                // An editor or another run has removed it meanwhile.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The record of this run may be in the working directory, and so may the temporary files of any run.
+    fn belongs_to_a_run(&self, path: &Path) -> bool {
+        let is_run_directory = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
+        path == self.nodes
+            || Some(path) == self.nodes.parent()
+            || is_run_directory && path.parent() == Some(&self.temporary)
+    }
+
+    /// Returns the target for the copy of a link: the copy of its target if there is one, and otherwise the original.
+    fn target_in_copy(&self, link: &Path) -> io::Result<PathBuf> {
+        let given = fs::read_link(link)?;
+        let target = link.canonicalize().unwrap_or(given);
+        let (Ok(inside), Ok(link)) = (target.strip_prefix(&self.root), link.strip_prefix(&self.root)) else {
+            return Ok(target);
+        };
+        let to_root: PathBuf = link.components().skip(1).map(|_| "..").collect();
+        Ok(Path::new(".").join(to_root).join(inside))
+    }
+
+    fn entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
+        self.entries += 1;
+        if self.entries > MAX_ENTRIES {
+            return Err(too_large(&format!("{MAX_ENTRIES} files")));
+        }
+        if file.is_symlink() {
+            symlink(self.target_in_copy(from)?, to)
+        } else if is_linked_in_project(from, file) || !can_be_copied(from, file) {
+            symlink(from, to)
+        } else if file.is_dir() {
+            fixed_modes::create_dir_all(to)?;
+            self.directory(from, to)
+        } else {
+            self.bytes += file.len();
+            if self.bytes > MAX_BYTES {
+                return Err(too_large(&format!("{} MiB", MAX_BYTES >> 20)));
+            }
+            copy_file(from, file, to)
+        }
+    }
+}
+
+fn can_be_copied(path: &Path, file: &Metadata) -> bool {
+    if file.is_dir() { fs::read_dir(path).is_ok() } else { file.is_file() && File::open(path).is_ok() }
+}
+
+fn is_executable(file: &Metadata) -> bool {
+    file.permissions().mode() & 0o100 != 0
+}
+
+/// The mode does not depend on the umask of the checkout. The time stays, because `make` compares it.
+fn copy_file(from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
+    let (mut source, mut copy) = (File::open(from)?, File::create_new(to)?);
+    io::copy(&mut source, &mut copy)?;
+    copy.set_permissions(Permissions::from_mode(if is_executable(file) { 0o755 } else { 0o644 }))?;
+    copy.set_modified(file.modified()?)
+}
+
+fn too_large(limit: &str) -> io::Error {
+    io::Error::other(format!(
+        "it has more than {limit}; start `master` in your project's directory, or add `folder=.` to the `run` line to \
+         run without a copy"
+    ))
+}

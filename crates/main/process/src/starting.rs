@@ -1,0 +1,220 @@
+//! Decides how a user program runs: in steps of virtual time, or in real time.
+//!
+//! A program does not say beforehand how it can run, so its first node finds out: it is started in one way after the
+//! other ([`candidate_runtimes`]), and gets `init`, until one of them works:
+//!
+//! | start | the program runs | if not |
+//! |---|---|---|
+//! | as it is | in steps, if its `init_ok` accepts lockstep | it answers as under Maelstrom, or dies of fields that it does not know |
+//! | under a supervisor (splitbrain-supervisor) | in steps | the kernel does not let processes trace others, or the program does what the supervisor does not know |
+//! | with a shim | in steps, if its interpreter loads the shim | the program answers as under Maelstrom |
+//! | in real time | whenever it wants to | |
+//!
+//! Servers that are named as in Maelstrom (n0, n1, …) leave out the first way.
+//!
+//! All other nodes with this program start at once in the way that has worked.
+//!
+//! Deliberately missing: programs with a network of their own. The script names them (`network=ip`), and they never get
+//! `init`.
+
+use splitbrain_core::base::log_target::PROCESSES;
+use splitbrain_core::base::{NodeKind, SystemError};
+use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
+use splitbrain_core::wire::supervisor::NOT_STARTED;
+use splitbrain_orchestrator::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
+use splitbrain_os::features::HostFeature;
+use splitbrain_protocols::node::{StepInput, StepOutput};
+
+use crate::context::TimeMode;
+use crate::cpus::unpin;
+use crate::launcher::Launcher;
+use crate::pipes::NodePipes;
+use crate::process_host::ProcessHost;
+use crate::wall_clock_host::WallClockHost;
+
+/// Returns the ways in which a program may run, the most likely one first.
+fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
+    use Runtime::{Lockstep, RealTime, Shim, Supervised};
+    let runtimes: &[_] = match launcher.context.time_mode {
+        TimeMode::Auto => &[Lockstep, Supervised, Shim, RealTime],
+        TimeMode::Virtual => &[Lockstep, Supervised, Shim],
+        TimeMode::Shims => &[Lockstep, Shim, RealTime],
+        TimeMode::Wall => &[Lockstep, RealTime],
+    };
+    // Servers that are named as in Maelstrom mostly run programs for it, which do not know lockstep. One that does accepts it
+    // from the shim's line.
+    let is_of_maelstrom = launcher.name.kind == NodeKind::Node;
+    let mut runtimes = runtimes.to_vec();
+    if is_of_maelstrom {
+        runtimes.retain(|runtime| *runtime != Lockstep);
+    }
+    if runtimes.contains(&Supervised) && launcher.context.lacks(HostFeature::Ptrace) {
+        runtimes.retain(|runtime| *runtime != Supervised);
+    }
+    if launcher.supervisor_option().is_some() {
+        // Lockstep is still tried, to tell the user why the option cannot work.
+        runtimes.retain(|runtime| [Lockstep, Supervised].contains(runtime));
+    }
+    runtimes
+}
+
+/// Returns how to start a node: in the way that is known of its program, or else in the most likely one.
+pub(super) fn expected_runtime(launcher: &Launcher) -> Runtime {
+    // No way is left for options that `--time` rules out, and these are refused before the node gets `init`.
+    launcher
+        .known_runtime()
+        .unwrap_or_else(|| candidate_runtimes(launcher).first().copied().unwrap_or(Runtime::Supervised))
+}
+
+/// Returns the host of a node that waits for `init`. The node continues with a process that an earlier run has left
+/// idle, or else with `prepared`, if that was started as [`expected_runtime`] says; without either a process is
+/// started.
+pub(super) fn spawn(
+    launcher: Launcher,
+    prepared: Option<(Runtime, NodePipes)>,
+    lines: LineCapture,
+) -> Result<Box<dyn Host>, SystemError> {
+    let start = expected_runtime(&launcher);
+    // The first node of this program may have shown meanwhile that it has to start in another way.
+    let prepared = prepared.filter(|(runtime, _)| *runtime == start).map(|(_, pipes)| pipes);
+    if launcher.known_runtime().is_none() {
+        return Ok(Box::new(FirstStart { launcher, lines, prepared, successor: None }));
+    }
+    if start == Runtime::RealTime {
+        return Ok(Box::new(launcher.start_in_real_time()?));
+    }
+    let pipes = match launcher.idle_slot().and_then(|slot| slot.take()).or(prepared) {
+        Some(pipes) => pipes,
+        None => launcher.start(start)?,
+    };
+    Ok(Box::new(ProcessHost::new(&launcher, pipes, start, lines)))
+}
+
+/// The first node with a program, of which nobody knows yet how it runs.
+struct FirstStart {
+    launcher: Launcher,
+    lines: LineCapture,
+    /// The process for the first way, if there is one already.
+    prepared: Option<NodePipes>,
+    /// The host with which the node continues after `init`.
+    successor: Option<Box<dyn Host>>,
+}
+
+impl Host for FirstStart {
+    fn runtime(&self) -> Runtime {
+        // Until the first step shows otherwise.
+        Runtime::Lockstep
+    }
+
+    fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
+        let cannot_start =
+            |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
+        let mut first: Option<(ProtocolError, Vec<u8>)> = None;
+        for runtime in candidate_runtimes(&self.launcher) {
+            if runtime == Runtime::RealTime {
+                self.launcher.note(runtime);
+                let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
+                return self.successor.insert(Box::new(host)).step(header, input, output);
+            }
+            let pipes = match self.prepared.take() {
+                Some(pipes) => pipes,
+                None => self.launcher.start(runtime).map_err(|error| cannot_start(error, &output.line))?,
+            };
+            let mut host = ProcessHost::new(&self.launcher, pipes, runtime, self.lines);
+            let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(runtime));
+            let next_may_work = result.as_ref().is_err_and(|error| next_may_work(runtime, error, &mut host, output));
+            let error = match result {
+                Err(error) if next_may_work => error,
+                result => {
+                    if result.is_ok() && host.runtime() == Runtime::Shim {
+                        self.launcher.warn_of_shim();
+                    }
+                    match result {
+                        Ok(()) => self.launcher.note(runtime),
+                        Err(_) => host.kill(),
+                    }
+                    self.successor = Some(Box::new(host));
+                    return result.map_err(|error| match first {
+                        // The program fails in both ways, so its way to tell the time is not the cause.
+                        Some((first @ (ProtocolError::Died { .. } | ProtocolError::GaveUp(_)), log)) => {
+                            self.launcher.put_log_back(&log);
+                            first
+                        }
+                        _ => error,
+                    });
+                }
+            };
+            host.kill();
+            log::info!(target: PROCESSES, "{} cannot run as {runtime:?}: {error:?}", self.launcher.name);
+            let log = self.launcher.take_log();
+            // A supervisor says more than any other way: where the program is.
+            if first.is_none() || matches!(error, ProtocolError::GaveUp(_)) {
+                first = Some((error, log));
+            }
+            // An error is ignored: files that stay do no harm, since the program itself has written them.
+            let _ = self.launcher.forget_files();
+            // The last one tells of the node if no way works.
+            self.successor = Some(Box::new(host));
+        }
+        let is_crash = matches!(first, Some((ProtocolError::Died { .. }, _)));
+        if !is_crash && let Some(why) = HostFeature::Ptrace.explanation(&self.launcher.context.executable) {
+            return Err(ProtocolError::NoSupervisor(why));
+        }
+        Err(first.map_or(ProtocolError::NoVirtualTime, |(error, _)| error))
+    }
+
+    fn successor(&mut self) -> Option<Box<dyn Host>> {
+        self.successor.take()
+    }
+}
+
+/// Returns whether a program may run in the next way that has failed in this one with this error.
+fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
+    let may_die_of_fields = |host: &mut ProcessHost| {
+        let lines = host.last_stderr_lines();
+        output.lines.is_empty()
+            && !lines.iter().any(|line| line.starts_with(NOT_STARTED))
+            && !host.pipes.was_killed_from_outside()
+    };
+    match (runtime, error) {
+        (_, ProtocolError::NoVirtualTime) => true,
+        (Runtime::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
+        (Runtime::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
+        (Runtime::Lockstep | Runtime::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host),
+        _ => false,
+    }
+}
+
+impl Launcher {
+    fn warn_of_shim(&self) {
+        if self.context.time_mode != TimeMode::Shims {
+            let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
+                           time, without disk faults and assertions, and with other random numbers than in golden files \
+                           and records from the supervisor; see `master doctor`";
+            self.context.fallbacks.borrow_mut().insert(message.to_owned());
+        }
+    }
+
+    /// Refuses a program that has started without the supervisor, if one of its options needs that.
+    fn check_options(&self, runtime: Runtime) -> Result<(), ProtocolError> {
+        let (refused, advice) = match self.supervisor_option() {
+            None => return Ok(()),
+            Some(_) if runtime == Runtime::Supervised => return Ok(()),
+            Some("threads") => {
+                ("stalls", "remove `threads` from `run` or --faults; no thread of such a program outlives a step")
+            }
+            Some(option) => (option, "remove that option from `run`"),
+        };
+        Err(ProtocolError::GaveUp(GiveUp {
+            reason: format!("cannot have {refused}: the program accepts lockstep, so it runs without the supervisor"),
+            advice: advice.to_owned(),
+            may_run_otherwise: false,
+        }))
+    }
+
+    /// Starts a program in real time. The master's thread leaves its CPU, because such programs work at the same time.
+    fn start_in_real_time(&self) -> Result<WallClockHost, SystemError> {
+        unpin();
+        Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
+    }
+}

@@ -1,0 +1,235 @@
+//! A file of a record. In a temporary record it keeps only its beginning and its last lines, so that a long run does
+//! not fill the disk. If the disk is full already, the beginning ends there, and the run goes on.
+//!
+//! Between both, a trace keeps its findings and the events that begin and end faults. Without these, a picture of the
+//! end would have wrong faults, and no verdict.
+
+use std::cell::RefCell;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use std::rc::Rc;
+
+use memchr::memmem::Finder;
+use splitbrain_core::base::{SystemError, counted};
+use splitbrain_core::trace::Sink;
+use splitbrain_os::fixed_modes;
+
+/// The size of the buffer of each file, in bytes.
+const GATHERED_BYTES: usize = 64 * 1024;
+/// The least length of the end that is kept of a long file, in bytes.
+const END_BYTES: usize = 1024 * 1024;
+
+/// The most bytes of lines that are kept between the beginning and the end.
+const BETWEEN_BYTES: usize = 256 * 1024;
+/// The kinds of events that are kept there, besides all with a change of the faults of links.
+const KEPT_KINDS: [&str; 11] =
+    ["finding", "warning", "started", "killed", "crashed", "undone", "refused", "paused", "resumed", "disk", "clock"];
+
+/// A file of a record. Clones write to the same file.
+#[derive(Clone)]
+pub(super) struct RecordFile {
+    path: Rc<str>,
+    contents: Rc<RefCell<Contents>>,
+}
+
+/// The contents of a file: the beginning is on the disk, and the end in memory.
+///
+/// The end is in two buffers. When `last` is full it replaces `before`, whose lines are lost. So at least [`END_BYTES`]
+/// are kept, and memory stays bounded.
+///
+/// Invariant: `before` and `last` begin with whole lines.
+struct Contents {
+    file: BufWriter<File>,
+    /// The number of bytes that still belong to the beginning.
+    room: u64,
+    /// Whether the whole text has to be on the disk.
+    is_whole: bool,
+    /// The newest lines.
+    last: Vec<u8>,
+    /// The lines before those in `last`.
+    before: Vec<u8>,
+    /// The lines of a trace that are kept between the beginning and `before`.
+    between: Vec<u8>,
+    /// The number of lost lines between the beginning and `before`.
+    omitted: u64,
+}
+
+impl RecordFile {
+    /// Creates the file. Its first `beginning` bytes are kept; with `u64::MAX` a full disk is an error.
+    pub fn create(path: &Path, beginning: u64) -> Result<Self, SystemError> {
+        let file = File::create_new(path)
+            .map_err(SystemError::while_trying(|| format!("create the record file {}", path.display())))?;
+        fixed_modes::reset_file(path);
+        let contents = Contents {
+            file: BufWriter::with_capacity(GATHERED_BYTES, file),
+            room: beginning,
+            is_whole: beginning == u64::MAX,
+            last: Vec::new(),
+            before: Vec::new(),
+            between: Vec::new(),
+            omitted: 0,
+        };
+        Ok(Self { path: path.display().to_string().into(), contents: Rc::new(RefCell::new(contents)) })
+    }
+
+    /// Returns a sink that writes to the file.
+    pub fn sink(&self) -> Sink {
+        Sink::new(&self.path, self.clone())
+    }
+
+    /// Returns everything that was written, or `None` if a part of it is lost.
+    pub fn text(&self) -> Result<Option<String>, SystemError> {
+        let contents = self.contents.borrow();
+        let mut text =
+            std::fs::read(&*self.path).map_err(SystemError::while_trying(|| format!("read {}", self.path)))?;
+        for behind in [contents.file.buffer(), &contents.between, &contents.before, &contents.last] {
+            text.extend_from_slice(behind);
+        }
+        Ok((contents.omitted == 0).then(|| String::from_utf8_lossy(&text).into_owned()))
+    }
+
+    /// Writes the last lines after the beginning. Returns whether the file is complete.
+    pub fn finish(&self) -> Result<bool, SystemError> {
+        let written = self.contents.borrow_mut().finish(self.path.ends_with(".jsonl"));
+        written.map_err(SystemError::while_trying(|| format!("write to {}", self.path)))
+    }
+}
+
+impl Contents {
+    /// Writes the end after the beginning. A line stands for the lost ones, in JSON if `is_json`.
+    fn finish(&mut self, is_json: bool) -> io::Result<bool> {
+        match self.omitted {
+            0 => {}
+            lines if is_json => writeln!(self.file, r#"{{"kind":"omitted","lines":{lines}}}"#)?,
+            lines => writeln!(self.file, "({} left out here)", counted(lines, "line"))?,
+        }
+        self.file.write_all(&std::mem::take(&mut self.between))?;
+        self.file.write_all(&std::mem::take(&mut self.before))?;
+        self.file.write_all(&std::mem::take(&mut self.last))?;
+        self.file.flush()?;
+        Ok(self.omitted == 0)
+    }
+
+    /// Drops the lines in `before`, except those of a trace that are kept.
+    fn drop_before(&mut self) {
+        let (kind, faults) = (Finder::new(r#","kind":""#), Finder::new(r#","faults":[{"command":"#));
+        let mut start = 0;
+        for end in memchr::memchr_iter(b'\n', &self.before) {
+            let line = &self.before[std::mem::replace(&mut start, end + 1)..=end];
+            let name =
+                kind.find(line).and_then(|at| line[at + kind.needle().len()..].split(|byte| *byte == b'"').next());
+            let is_kept = name.is_some_and(|name| KEPT_KINDS.iter().any(|kept| kept.as_bytes() == name));
+            let is_kept = line.starts_with(br#"{"event":"#) && (is_kept || faults.find(line).is_some());
+            // One crash may lose thousands of calls, whose list must leave room for findings.
+            let room = if name == Some(b"undone") { BETWEEN_BYTES / 2 } else { BETWEEN_BYTES };
+            if is_kept && self.between.len() + line.len() <= room {
+                self.between.extend_from_slice(line);
+            } else {
+                self.omitted += 1;
+            }
+        }
+        self.before.clear();
+    }
+
+    /// Writes to the beginning. Returns whether there was room.
+    fn write_beginning(&mut self, bytes: &[u8]) -> io::Result<bool> {
+        match self.file.write_all(bytes) {
+            Err(error) if !self.is_whole && is_full(&error) => {
+                self.room = 0;
+                Ok(false)
+            }
+            written => written.map(|()| true),
+        }
+    }
+}
+
+fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+impl Write for RecordFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let contents = &mut *self.contents.borrow_mut();
+        let ends_line = bytes.last() == Some(&b'\n');
+        if contents.room > 0 && contents.write_beginning(bytes)? {
+            // Within a line at least one byte of the beginning stays open, so that the beginning ends with a whole
+            // line.
+            let least = u64::from(!ends_line);
+            contents.room = contents.room.saturating_sub(bytes.len() as u64).max(least);
+            return Ok(bytes.len());
+        }
+        contents.last.extend_from_slice(bytes);
+        if ends_line && contents.last.len() >= END_BYTES {
+            contents.drop_before();
+            std::mem::swap(&mut contents.before, &mut contents.last);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        let contents = &mut *self.contents.borrow_mut();
+        match contents.file.flush() {
+            Err(error) if !contents.is_whole && is_full(&error) => Ok(()),
+            flushed => flushed,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    /// Writes `count` numbered lines of 1,000 bytes. Returns the lines that are left, and whether the file is complete.
+    fn lines_left(name: &str, beginning: u64, count: usize) -> (Vec<String>, bool) {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(name);
+        let mut file = RecordFile::create(&path, beginning).unwrap();
+        for number in 1..=count {
+            write!(file, "{number}").unwrap();
+            writeln!(file, "{}", " ".repeat(999 - number.to_string().len())).unwrap();
+        }
+        let is_whole = file.finish().unwrap();
+        let text = fs::read_to_string(&path).unwrap();
+        (text.lines().map(|line| line.trim_end().to_owned()).collect(), is_whole)
+    }
+
+    #[test]
+    fn a_long_file_has_its_beginning_and_its_end_and_says_what_is_missing() {
+        let (lines, is_whole) = lines_left("transcript.txt", 2_500, 5_000);
+        assert!(!is_whole);
+        assert_eq!(&lines[..3], ["1", "2", "3"]);
+        let omitted: usize = lines[3].strip_prefix('(').unwrap().split(' ').next().unwrap().parse().unwrap();
+        assert_eq!(lines[3], format!("({} left out here)", counted(omitted as u64, "line")));
+        let rest: Vec<_> = (4 + omitted..=5_000).map(|number| number.to_string()).collect();
+        assert_eq!(&lines[4..], rest);
+        assert!(rest.len() >= END_BYTES / 1_000);
+        let (lines, _) = lines_left("trace.jsonl", 0, 5_000);
+        assert!(lines[0].starts_with(r#"{"kind":"omitted","lines":"#), "{}", lines[0]);
+    }
+
+    #[test]
+    fn the_losses_of_crashes_are_kept_and_leave_room_for_findings() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("trace.jsonl");
+        let mut file = RecordFile::create(&path, 0).unwrap();
+        for (kind, count) in [("undone", 300), ("finding", 100), ("io", 3_000)] {
+            let line = format!("{{\"event\":1,\"kind\":\"{kind}\"{}}}\n", " ".repeat(1_000));
+            for _ in 0..count {
+                file.write_all(line.as_bytes()).unwrap();
+            }
+        }
+        assert!(!file.finish().unwrap());
+        let text = fs::read_to_string(&path).unwrap();
+        assert_eq!(["undone", "finding"].map(|kind| text.matches(kind).count()), [127, 100]);
+    }
+
+    #[test]
+    fn a_short_file_is_whole() {
+        let (lines, is_whole) = lines_left("transcript.txt", 2_500, 1_000);
+        assert!(is_whole);
+        assert_eq!(lines, (1..=1_000).map(|number| number.to_string()).collect::<Vec<_>>());
+    }
+}

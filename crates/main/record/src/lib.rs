@@ -1,0 +1,196 @@
+//! Records a run: its script, output and trace in a run directory, and on request its [packets](PacketCapture).
+//!
+//! `docs/reference/record.md` describes the files. Two runs of one script write the same bytes, so no file contains a path, a
+//! process id or the time of day.
+//!
+//! What is kept:
+//! 1. A directory that the user has named is kept in full, however the run ends.
+//! 2. A temporary directory is removed after the run, unless the run failed: then it is moved to the [`KeptRecords`].
+//!    So is that of an interrupted run with stacks, which may show why it hung.
+//!    Of a long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
+//! 3. If splitbrain itself panics, the record is kept too, for a bug report.
+
+mod file;
+mod folder;
+mod kept;
+mod packet_capture;
+mod packet_log;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use file::RecordFile;
+use folder::{FILES, STDOUT, TRANSCRIPT};
+pub use folder::{
+    HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, recorded_loops,
+    saved_files, stack_files, stacks_command,
+};
+pub use kept::KeptRecords;
+pub use packet_capture::{PacketCapture, WRITTEN_BY};
+pub use packet_log::PacketLog;
+use splitbrain_checker::history::History;
+use splitbrain_commands::{PlainOutput, SnapshotOutput, Transcript};
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
+use splitbrain_core::trace::{Observer, Sink, TraceLines};
+use splitbrain_os::fixed_modes;
+use splitbrain_os::temporary::TemporaryDirectory;
+
+/// The length of the beginning of each file in a temporary directory, in bytes: for a run that can be repeated, and for
+/// one that cannot.
+const BEGINNING_OF_REPEATABLE: u64 = 256 * 1024;
+const BEGINNING: u64 = 1024 * 1024 * 1024;
+
+/// The record of a run in progress.
+pub struct RunRecord {
+    folder: PathBuf,
+    /// The directory, if it is removed after the run.
+    temporary: Option<TemporaryDirectory>,
+    /// The place for a temporary record of a run that failed, if such records are kept.
+    kept: Option<KeptRecords>,
+    /// The files by their names: one for each of [`FILES`].
+    files: BTreeMap<&'static str, RecordFile>,
+}
+
+/// A temporary record that was kept.
+pub struct KeptRecord {
+    /// The directory of the record.
+    pub path: PathBuf,
+    /// Whether the record is complete.
+    pub is_whole: bool,
+}
+
+/// Returns the command that shows the run of this record.
+#[must_use]
+pub fn show_command(record: &Path) -> String {
+    ShellCommand::new("master show").path(record).to_string()
+}
+
+impl RunRecord {
+    /// Starts a record.
+    ///
+    /// # Errors
+    /// The directory that the user has named cannot be used, or the file system fails.
+    pub fn begin(place: &RecordDestination) -> Result<Self, ToolError> {
+        let beginning = match place {
+            RecordDestination::Temporary { is_repeatable } | RecordDestination::OfRunner { is_repeatable, .. } => {
+                if *is_repeatable {
+                    BEGINNING_OF_REPEATABLE
+                } else {
+                    BEGINNING
+                }
+            }
+            RecordDestination::Absent(_) | RecordDestination::Replaced(_) => u64::MAX,
+        };
+        let is_temporary = matches!(place, RecordDestination::Temporary { .. });
+        let kept = if is_temporary { KeptRecords::open()? } else { None };
+        let (folder, temporary) = folder::prepare(place)?;
+        folder::make(&folder.join(folder::NODES))?;
+        fixed_modes::reset_directory(&folder.join(folder::NODES));
+        let mut files = BTreeMap::new();
+        for name in FILES {
+            // The script is needed to repeat the run, so it is kept in full.
+            let beginning = if name == SCRIPT { beginning.max(limits::SCRIPT_BYTES as u64) } else { beginning };
+            files.insert(name, RecordFile::create(&folder.join(name), beginning)?);
+        }
+        Ok(Self { folder, temporary, kept, files })
+    }
+
+    /// Returns the sink for the script: the whole text of a file, or line by line what is typed.
+    #[must_use]
+    pub fn script(&self) -> Sink {
+        self.files[SCRIPT].sink()
+    }
+
+    /// Returns the directory that contains a directory for each node.
+    #[must_use]
+    pub fn nodes(&self) -> PathBuf {
+        self.folder.join(folder::NODES)
+    }
+
+    /// Returns the directory of the record if it is removed after the run.
+    #[must_use]
+    pub fn temporary(&self) -> Option<&Path> {
+        self.temporary.as_ref().map(TemporaryDirectory::path)
+    }
+
+    /// Returns the history of the clients' operations, or `None` if the record leaves out a part of it.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn history(&self) -> Result<Option<String>, SystemError> {
+        self.files[HISTORY].text()
+    }
+
+    /// Returns the observers that write all other files of the record.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn readers(&self) -> Result<Vec<Box<dyn Observer>>, SystemError> {
+        let sink = |name| self.files[name].sink();
+        Ok(vec![
+            Box::new(PlainOutput::new(sink(STDOUT), SnapshotOutput::Printed)),
+            Box::new(Transcript::new(sink(TRANSCRIPT), SnapshotOutput::Printed)),
+            Box::new(TraceLines::new(sink(TRACE))?),
+            Box::new(History::new(sink(HISTORY))?),
+        ])
+    }
+
+    /// Ends the record. Returns a temporary record that was kept.
+    ///
+    /// # Errors
+    /// A file cannot be written, or the temporary directory cannot be moved or removed.
+    pub fn conclude(mut self, verdict: Verdict) -> Result<Option<KeptRecord>, SystemError> {
+        let Some(temporary) = self.temporary.take() else { return self.finish_files().map(|_| None) };
+        let shows_hang = verdict == Verdict::Interrupted && !stack_files(&self.folder).is_empty();
+        if (is_failure(verdict) || shows_hang)
+            && let Some(kept) = &self.kept
+        {
+            return self.keep(&temporary, kept).map(Some);
+        }
+        let path = temporary.path().display().to_string();
+        temporary.close().map_err(SystemError::while_trying(|| format!("remove the directory {path}")))?;
+        Ok(None)
+    }
+
+    fn keep(&self, temporary: &TemporaryDirectory, kept: &KeptRecords) -> Result<KeptRecord, SystemError> {
+        // There may be no room for the last lines before.
+        kept.make_room_for(temporary.path())?;
+        let is_whole = self.finish_files()?;
+        Ok(KeptRecord { path: kept.take(temporary.path())?, is_whole })
+    }
+
+    /// Writes the last lines of the files, which are still in memory. Returns whether all files are complete.
+    fn finish_files(&self) -> Result<bool, SystemError> {
+        self.files.values().try_fold(true, |is_whole, file| Ok(file.finish()? && is_whole))
+    }
+}
+
+/// Returns whether somebody may want to know why the run ended with this verdict.
+fn is_failure(verdict: Verdict) -> bool {
+    match verdict {
+        Verdict::Failed | Verdict::NodeFault | Verdict::Environment | Verdict::Undecided => true,
+        Verdict::Passed | Verdict::Interrupted | Verdict::Mistake => false,
+    }
+}
+
+impl Drop for RunRecord {
+    fn drop(&mut self) {
+        // Without a panic, a temporary directory is removed when it is dropped.
+        let (Some(temporary), true) = (self.temporary.take(), std::thread::panicking()) else { return };
+        // Errors are ignored: a second panic would abort the process before the path is printed.
+        if let Some(Ok(record)) = self.kept.as_ref().map(|kept| self.keep(&temporary, kept)) {
+            let _ = writeln!(io::stderr(), "{record}");
+        }
+    }
+}
+
+impl fmt::Display for KeptRecord {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "show: {}", show_command(&self.path))
+    }
+}
+
+#[cfg(test)]
+mod tests;

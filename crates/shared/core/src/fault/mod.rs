@@ -1,0 +1,357 @@
+//! All faults that a script can order, and the warning about a fault that had no effect.
+//!
+//! To add a fault (paths other than `trace/event.rs` are in splitbrain-orchestrator):
+//! 1. Add a variant to [`LinkFault`], [`DiskFault`], [`ClockFault`] or [`CrashPoint`].
+//! 2. The compiler names each `match` that lists all faults: for links in `network/link.rs` and, for `printNetwork`, in
+//!    `experiment/commands/networks.rs`; for disks in `cluster/disk/faults.rs`, for clocks in `cluster/clock.rs`, for
+//!    crashes in `cluster/crash.rs`. For a fault of links, also add its effect on a message to `Link::transmit` in
+//!    `network/message.rs`, and to `Switch::picks_messages` if it picks single messages: the compiler names neither. A
+//!    fault that changes a message does so in `cluster/simulation/messages.rs`, and one whose effect the transcript
+//!    shows has a `MessageEvent` in `trace/event.rs`.
+//! 3. If the fault changes the files of a node, add that to `disk_fault` in `cluster/replay.rs`, which repeats it from
+//!    saved traces.
+//! 4. Add the fault to its command in `experiment/commands/`, which the compiler does not name either, and add a script
+//!    that shows it to `scripts/`. `CONTRIBUTING.md` says how to renew the generated table of `docs/reference/faults.md`.
+//!
+//! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
+//! functions of `SimulatedCluster` in splitbrain-orchestrator.
+
+mod delay;
+mod stalls;
+
+pub use delay::time_to_send;
+pub use delay::{Delay, DeliveryOrder, Distribution};
+pub use stalls::{STALLED_SYSCALLS, SYSCALL_PREFIX, Stall, StallCommand, ThreadPlan};
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::{ClockRate, NodeName, Offset, Span};
+use crate::wording::{NoEffect, RunWarning};
+
+/// A fault of one direction of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkFault {
+    /// All messages are lost, also those in flight and those held.
+    Cut(CutLayer),
+    /// Messages are dropped, held or delivered.
+    Filter(FilterAction),
+    /// Each message is lost with this probability.
+    Loss(Chance),
+    /// Each message arrives twice with this probability.
+    Duplicate {
+        /// The probability of a copy.
+        chance: Chance,
+        /// How long after the message the copy arrives. Later messages overtake such a copy. With 0 the copy is sent
+        /// like a message of its own.
+        lag: Span,
+    },
+    /// With this probability a message arrives without delay, and overtakes those in flight.
+    Reorder(Chance),
+    /// The link carries this number of bits in a second.
+    Rate(u64),
+    /// Messages are in flight for this time.
+    Delay(Delay),
+}
+
+/// The probability of a fault that applies to every message, in millionths.
+pub const CERTAIN: u64 = 1_000_000;
+
+impl LinkFault {
+    /// Returns the probability that the fault applies to a message, in millionths.
+    pub fn chance(self) -> u64 {
+        match self {
+            Self::Loss(chance) | Self::Duplicate { chance, .. } | Self::Reorder(chance) => chance.millionths,
+            Self::Cut(_) | Self::Filter(_) | Self::Rate(_) | Self::Delay(_) => CERTAIN,
+        }
+    }
+
+    /// Returns whether the fault has a probability or a rate of 0, and so clears faults of its kind.
+    pub fn is_nothing(self) -> bool {
+        self.chance() == 0 || self == Self::Rate(0)
+    }
+
+    /// Returns the name of the command that sets such a fault.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Cut(_) => "cut",
+            Self::Filter(FilterAction::Drop) => "drop",
+            Self::Filter(FilterAction::Hold) => "hold",
+            Self::Filter(FilterAction::Deliver) => "deliver",
+            Self::Loss(_) => "loss",
+            Self::Duplicate { .. } => "duplicate",
+            Self::Reorder(_) => "reorder",
+            Self::Rate(_) => "rate",
+            Self::Delay(_) => "delay",
+        }
+    }
+}
+
+/// The command that cut a link. A link with cuts in both layers is open again when both are cleared.
+///
+/// There are two layers because `joinServer` mends the cuts between a server that comes back and other nodes. It must
+/// not put the server on the wrong side of a partition that is still in force.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CutLayer {
+    /// A cut between two nodes, by `cut`, `isolate` or `breakConnection`.
+    Pair,
+    /// A cut by `partition`.
+    Partition,
+}
+
+/// The action of a filter. If several filters include a message, the newest decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FilterAction {
+    /// Messages are lost.
+    Drop,
+    /// Messages wait until they are released.
+    Hold,
+    /// Messages pass, though other faults would hold or lose them. Only a cut still stops them.
+    Deliver,
+}
+
+/// The probability that a fault chooses a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Chance {
+    /// In millionths.
+    pub millionths: u64,
+}
+
+/// Selects the messages of a link that a fault applies to.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MessageFilter {
+    /// The type of the messages. `None` selects all types.
+    pub kind: Option<String>,
+    /// The number of further messages that the fault applies to. `None` means that it has no end.
+    pub next: Option<u64>,
+}
+
+impl MessageFilter {
+    /// Returns whether a command that names this message type applies to this filter. A command without a type applies
+    /// to all.
+    pub fn is_meant_by(&self, named: Option<&str>) -> bool {
+        named.is_none() || self.kind.as_deref() == named
+    }
+
+    /// Returns a filter that selects all messages, without an end.
+    #[must_use]
+    pub fn everything() -> Self {
+        Self::default()
+    }
+
+    /// Returns whether the filter selects messages of the type `kind`. The type of a packet also has a port, so that
+    /// `tcp` selects `tcp:80` too.
+    #[must_use]
+    pub fn includes(&self, kind: &str) -> bool {
+        self.kind.as_deref().is_none_or(|selected| selected == kind || packet_protocol(kind) == Some(selected))
+    }
+}
+
+/// Returns the protocol of a packet's type: `tcp` of `tcp:80`. `None` if the type is not that of a packet.
+#[must_use]
+pub fn packet_protocol(kind: &str) -> Option<&str> {
+    kind.split_once(':').map(|(protocol, _)| protocol).filter(|protocol| ["tcp", "udp"].contains(protocol))
+}
+
+/// A fault with the messages that it applies to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultRule {
+    /// The fault. A probability or a rate of 0 clears faults of its kind that are in force. Together with
+    /// [`MessageFilter::next`], a probability of 0 instead exempts the next messages from them.
+    pub fault: LinkFault,
+    /// The messages that the fault applies to.
+    pub filter: MessageFilter,
+}
+
+impl FaultRule {
+    /// Returns whether this is the fault of the whole link, which any other fault of its kind takes precedence over.
+    /// `drop` and `deliver` never are: even if they select all messages, they take precedence over older filters.
+    pub fn is_for_whole_link(&self) -> bool {
+        let competes = matches!(self.fault, LinkFault::Filter(FilterAction::Drop | FilterAction::Deliver));
+        self.filter == MessageFilter::everything() && !competes
+    }
+
+    /// Returns whether the fault holds messages until they are released.
+    pub fn is_hold(&self) -> bool {
+        self.fault == LinkFault::Filter(FilterAction::Hold)
+    }
+
+    /// Returns whether the fault cuts the link.
+    pub fn is_cut(&self) -> bool {
+        matches!(self.fault, LinkFault::Cut(_))
+    }
+
+    /// Returns whether the fault sets the speed of the link: its delay or its rate.
+    pub fn is_pace(&self) -> bool {
+        matches!(self.fault, LinkFault::Delay(_) | LinkFault::Rate(_))
+    }
+}
+
+/// A kind of call that can fail with `EIO`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiskAccess {
+    /// Reads of data.
+    Reads,
+    /// Writes of data.
+    Writes,
+    /// Syncs that have something to save.
+    Syncs,
+}
+
+impl fmt::Display for DiskAccess {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Reads => "reads",
+            Self::Writes => "writes",
+            Self::Syncs => "syncs",
+        })
+    }
+}
+
+/// A fault of a node's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskFault {
+    /// Syncs are reported as done but have no effect: what they should have saved is lost at the next crash.
+    Lie,
+    /// At the next crash, only half of the last append that was not synced survives.
+    Torn,
+    /// A bit of the byte at this offset of the log is flipped.
+    Flip {
+        /// The offset in bytes from the beginning of the file.
+        offset: u64,
+    },
+    /// These calls fail with `EIO`. Only supervised programs have this fault.
+    Fail(DiskAccess),
+    /// Appends fail.
+    Full,
+    /// Each sync takes this time.
+    Slow {
+        /// The duration of a sync.
+        by: Span,
+    },
+    /// All files are deleted.
+    Wipe,
+    /// The disk faults in force are cleared.
+    Heal,
+}
+
+/// Writes the fault as scripts do: `slow 50ms`.
+impl fmt::Display for DiskFault {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lie => formatter.write_str("lie"),
+            Self::Torn => formatter.write_str("torn"),
+            Self::Flip { offset } => write!(formatter, "flip {offset}"),
+            Self::Fail(access) => write!(formatter, "fail {access}"),
+            Self::Full => formatter.write_str("full"),
+            Self::Slow { by } => write!(formatter, "slow {by}"),
+            Self::Wipe => formatter.write_str("wipe"),
+            Self::Heal => formatter.write_str("heal"),
+        }
+    }
+}
+
+/// A fault of a node's clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockFault {
+    /// The clock runs at this rate from now on.
+    Rate {
+        /// The new rate.
+        rate: ClockRate,
+    },
+    /// The clock is set to another time, and keeps its rate.
+    Jump {
+        /// The distance from the time that the clock shows.
+        offset: Offset,
+    },
+}
+
+/// Writes the fault as scripts do: `rate 1.5`.
+impl fmt::Display for ClockFault {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Rate { rate } => write!(formatter, "rate {rate}"),
+            Self::Jump { offset } => write!(formatter, "jump {offset}"),
+        }
+    }
+}
+
+/// The point between two outputs of a node at which the node crashes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CrashPoint {
+    /// The node crashes after this number of further outputs. With 0 it crashes before the next one.
+    AfterOutputs(u64),
+    /// A supervised program makes this number of further disk calls, and crashes before the next one.
+    AfterCalls(u64),
+    /// The node crashes at the next message that matches.
+    AtMessage {
+        /// The message that the crash waits for.
+        message: AwaitedMessage,
+        /// Whether the message is still sent, so that the node crashes after it and not before it.
+        is_sent: bool,
+    },
+}
+
+/// Selects the message at which a node crashes: the next one of this type that it sends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AwaitedMessage {
+    /// The type of the message.
+    pub kind: String,
+    /// The recipient of the message. `None` stands for any recipient.
+    pub to: Option<NodeName>,
+}
+
+impl AwaitedMessage {
+    /// Returns whether a message of the type `kind` to the node `to` matches.
+    #[must_use]
+    pub fn matches(&self, kind: &str, to: NodeName) -> bool {
+        self.kind == kind && self.to.is_none_or(|awaited| awaited == to)
+    }
+}
+
+/// The warning about a fault that had no effect while it was in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnusedFault {
+    /// The line of the script that ordered the fault.
+    pub line: usize,
+    /// The warning: what the fault was for, and did not do.
+    pub warning: RunWarning,
+}
+
+impl UnusedFault {
+    /// Returns the warning that the `command` in this line had no effect.
+    #[must_use]
+    pub fn new(line: usize, command: &str, reason: NoEffect) -> Self {
+        Self { line, warning: RunWarning::Unused(command.to_owned(), reason) }
+    }
+
+    /// Adds the name of the node to the warning, since one command may order faults of several nodes.
+    #[must_use]
+    pub fn of(self, node: NodeName) -> Self {
+        Self { warning: RunWarning::AtNode(Box::new(self.warning), node), ..self }
+    }
+}
+
+/// A fault in force on a node, which records whether it has had any effect.
+#[derive(Clone, Copy, Debug)]
+pub struct TrackedFault {
+    /// The line of the script that ordered the fault.
+    pub line: usize,
+    /// Whether the fault has changed anything so far.
+    pub has_effect: bool,
+}
+
+impl TrackedFault {
+    /// Returns a fault that this line has ordered.
+    pub fn new(line: usize) -> Self {
+        Self { line, has_effect: false }
+    }
+
+    /// Returns the warning about `command` if the fault had no effect.
+    pub fn unused(self, command: &str, reason: NoEffect) -> Option<UnusedFault> {
+        (!self.has_effect).then(|| UnusedFault::new(self.line, command, reason))
+    }
+}

@@ -1,0 +1,115 @@
+//! Finds what servers held during a run. The trace is replayed on new nodes, which are inspected after their steps.
+//!
+//! Deliberately missing: guesses. A part that a server does not show stays unknown. Where a replayed node emits
+//! other lines than in the trace, the replay ends, and there are no later states.
+
+use std::collections::BTreeMap;
+use std::io::BufRead;
+
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part, Revision};
+use splitbrain_orchestrator::{Host, Interruption, ReplayStop, Spawner, replay};
+
+use crate::{State, StateParts};
+
+/// Replays a trace, and inspects each server when its state may have changed. Returns the states, and the reason why
+/// the replay ended early, if it did. Servers follow `assumed` if the trace names no revision.
+pub fn read_states(
+    trace: impl BufRead,
+    assumed: Revision,
+    spawner: &mut dyn Spawner,
+    interruption: &Interruption,
+) -> (Vec<State>, Option<ReplayStop>) {
+    let mut states = Vec::new();
+    // For each server, the parts that it held last, and whether it has ever reported a change.
+    let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
+    let result = replay(trace, assumed, spawner, interruption, &mut |event, node, host, changes| {
+        // Programs for Maelstrom do not show their state.
+        if !node.is_server() || !host.runtime().capabilities().node_protocol {
+            return;
+        }
+        let (before, reports) = known.entry(node).or_default();
+        *reports |= !changes.is_empty();
+        let parts = match (changes.is_empty(), *reports) {
+            (false, _) => changed_parts(host, before),
+            (true, true) => StateParts::default(),
+            // A server that has never reported a change may report none at all, so its store is read after every step.
+            (true, false) => changed_store(host, before),
+        };
+        if parts != StateParts::default() {
+            states.push(State { event, node, parts });
+        }
+    });
+    (states, result.err())
+}
+
+/// Returns the parts that differ from `before`, and updates `before`. The store is not read: the changes that the
+/// server reports are those of its store.
+fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
+    let mut parts = StateParts::default();
+    let blocks = |answer: InspectOk| answer.chain.map(|blocks| lines(&blocks));
+    let (_, mut chain) = before.chain.take().unwrap_or_default();
+    // Usually blocks are only added at the end. So the chain is read from the last known block on, which shows whether
+    // the rest is as before. If that block is another one, the chain was lost or has a new order, and is read as a
+    // whole.
+    let known = chain.len().saturating_sub(1);
+    let more = ask(host, Part::Chain, known, blocks).filter(|more| more.first() == chain.last());
+    let (same, news) = match more {
+        Some(more) if !chain.is_empty() => (chain.len(), more[1..].to_vec()),
+        Some(_) | None => (0, ask(host, Part::Chain, 0, blocks).unwrap_or_default()),
+    };
+    if same < chain.len() || !news.is_empty() {
+        parts.chain = Some((same, news.clone()));
+    }
+    chain.truncate(same);
+    chain.extend(news);
+    let decided = chain.len();
+    before.chain = Some((0, chain));
+    let mut changed = |part, from, before: &mut Option<Vec<String>>, read: fn(InspectOk) -> Option<Vec<String>>| {
+        let now = ask(host, part, from, read)?;
+        let is_new = before.as_ref().map_or(!now.is_empty(), |before| *before != now);
+        *before = Some(now.clone());
+        is_new.then_some(now)
+    };
+    let entries = |answer: InspectOk| answer.log.map(|entries| lines(&entries));
+    parts.log = changed(Part::Log, decided, &mut before.log, entries);
+    let requests = |answer: InspectOk| answer.queue.map(|requests| lines(&requests));
+    parts.queue = changed(Part::Queue, 0, &mut before.queue, requests);
+    parts
+}
+
+/// Returns the store if it differs from `before`, and updates `before`.
+fn changed_store(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
+    let entry = |(key, value): (Value, Value)| format!("{key}:{value}");
+    let store = ask(host, Part::Store, 0, |answer| answer.store.map(|store| store.into_iter().map(entry).collect()));
+    let is_new = store.is_some() && store != before.store;
+    before.store.clone_from(&store);
+    StateParts { store: if is_new { store } else { None }, ..StateParts::default() }
+}
+
+fn lines(records: &[impl ToString]) -> Vec<String> {
+    records.iter().map(ToString::to_string).collect()
+}
+
+/// Returns a part of a node's state from the index `from` on, or `None` if the node does not show that part. Nodes
+/// answer in pieces.
+fn ask(
+    host: &mut dyn Host,
+    part: Part,
+    from: usize,
+    read: impl Fn(InspectOk) -> Option<Vec<String>>,
+) -> Option<Vec<String>> {
+    let mut all = Vec::new();
+    loop {
+        let question = Inspect { msg_id: 0, part, skip: (from + all.len()) as u64 };
+        let answer = host.inspect(&question).ok().flatten()?;
+        let more = answer.more;
+        let piece = read(answer)?;
+        let is_end = !more || piece.is_empty() || all.len() > limits::INSPECTED_ENTRIES;
+        all.extend(piece);
+        if is_end {
+            return Some(all);
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! The lines of a schedule as values. [`Display`] writes an action as a line of a script.
+//!
+//! Deliberately missing: commands and options that no search generates. A user's lines stay
+//! [statements](Action::User).
+
+mod network;
+mod server;
+#[cfg(test)]
+pub mod tests;
+
+use std::fmt::{self, Display, Formatter};
+use std::sync::Arc;
+
+use splitbrain_commands::{EachServes, ServiceGoal, Statement, joined_nodes};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::{DiskFault, StallCommand};
+use splitbrain_orchestrator::NodeSpec;
+
+use crate::switches::ScheduleCheck;
+
+pub use network::{LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
+pub use server::{CrashTrigger, ServerAction};
+
+/// One line of a schedule.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Action {
+    /// `seed 7`
+    Seed(u64),
+    Cluster(ClusterSetup),
+    /// `nodes 3`
+    Nodes(u32),
+    Workload(WorkloadSetup),
+    /// `None` returns to the workload's own rate.
+    Load(Option<LoadSetting>),
+    /// `probe within 60s each=all`
+    Probe(ServiceGoal, Span),
+    /// `printLeader`, which runs the command of `role`.
+    PrintLeader,
+    /// `stall s1 for 1ms at "main"`
+    Stall(Box<StallCommand>),
+    /// `nemesis begin`
+    BeginPeriod,
+    /// `nemesis end`
+    EndPeriod,
+    /// `wait 10ms`
+    Wait(Span),
+    Operation(KeyOperation),
+    /// `joinClient c1 s2`: the server replaces those that the client had.
+    Join(NodeName, NodeName),
+    /// `createConnection c1 s2`: the client gets an additional server.
+    Connect(NodeName, NodeName),
+    /// A network fault, or the end of one.
+    Link(LinkAction),
+    /// A fault of a server's process, clock or disk, or the end of one.
+    Server(ServerAction),
+    /// `verify durable`
+    Verify(ScheduleCheck),
+    /// `verify all`
+    VerifyAll,
+    /// `stabilize`
+    Stabilize,
+    /// A line that a user wrote. It is executed as it is, and never simplified.
+    User(UserCommand),
+}
+
+/// A statement of a user's script.
+#[derive(Clone, Debug)]
+pub struct UserCommand {
+    pub statement: Statement,
+    /// What nodes run from here on, if the statement is a `run`.
+    pub spec: Option<Arc<NodeSpec>>,
+}
+
+impl PartialEq for UserCommand {
+    fn eq(&self, other: &Self) -> bool {
+        self.statement.canonical() == other.statement.canonical()
+    }
+}
+
+impl Action {
+    /// The line that heals all network faults.
+    pub const RESET_NETWORK: Self = Self::Link(LinkAction::Reset);
+
+    /// Returns the action that heals this fault. `None` if it is not a fault, or ends without help.
+    pub fn undo(&self) -> Option<Self> {
+        match self {
+            Self::Link(action) => action.undo().map(Self::Link),
+            Self::Server(action) => action.undo().map(Self::Server),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the search injects a fault with this action.
+    pub fn is_fault(&self) -> bool {
+        use LinkAction::{DropNext, DuplicateNext, HoldNext, Rate, ResetConnections};
+        use ServerAction::{Crash, CrashAt, Disk, Kill, Stop};
+        self.undo().is_some()
+            || matches!(
+                self,
+                Self::Link(DropNext(_) | HoldNext(_) | DuplicateNext { .. } | Rate { .. } | ResetConnections(_))
+                    | Self::Server(Crash(_) | CrashAt(..) | Kill(_) | Stop { .. })
+                    | Self::Server(Disk(_, DiskFault::Flip { .. } | DiskFault::Wipe))
+            )
+    }
+
+    /// Returns whether the action sets the speed of links or disks.
+    pub fn only_slows_down(&self) -> bool {
+        matches!(
+            self,
+            Self::Link(LinkAction::Delay { .. } | LinkAction::Rate { .. })
+                | Self::Server(ServerAction::Disk(_, DiskFault::Slow { .. }))
+        )
+    }
+
+    /// Returns the name of the command.
+    pub fn command(&self) -> &str {
+        match self {
+            Self::Seed(_) => "seed",
+            Self::Cluster(_) => "cluster",
+            Self::Nodes(_) => "nodes",
+            Self::Workload(_) => "workload",
+            Self::Load(_) => "load",
+            Self::Probe(..) => "probe",
+            Self::PrintLeader => "printLeader",
+            Self::Stall(_) => "stall",
+            Self::BeginPeriod | Self::EndPeriod => "nemesis",
+            Self::Wait(_) => "wait",
+            Self::Operation(KeyOperation { async_id: Some(_), .. }) => "async",
+            Self::Operation(operation) => operation.request.command(),
+            Self::Join(..) => "joinClient",
+            Self::Connect(..) => "createConnection",
+            Self::Link(action) => action.command(),
+            Self::Server(action) => action.command(),
+            Self::Verify(_) | Self::VerifyAll => "verify",
+            Self::Stabilize => "stabilize",
+            Self::User(user) => user.statement.typed_name,
+        }
+    }
+
+    /// Returns the duration of a `wait`.
+    pub fn wait_time(&self) -> Option<Span> {
+        match self {
+            Self::Wait(time) => Some(*time),
+            Self::User(user) => user.statement.action.facts().waits_for,
+            _ => None,
+        }
+    }
+
+    /// Returns the duration of a `workload`.
+    pub fn workload_time(&self) -> Option<Span> {
+        match self {
+            Self::Workload(workload) => Some(workload.time),
+            Self::User(user) => user.statement.action.facts().workload_time,
+            _ => None,
+        }
+    }
+
+    /// Returns the nodes that the line adds to the cluster.
+    pub fn joined_nodes(&self) -> Vec<NodeName> {
+        match self {
+            Self::Cluster(ClusterSetup { servers, clients, .. }) => {
+                (1..=*servers).map(NodeName::server).chain((1..=clients.unwrap_or(0)).map(NodeName::client)).collect()
+            }
+            Self::Nodes(count) => (0..*count).map(NodeName::node).collect(),
+            Self::User(user) => joined_nodes(std::slice::from_ref(&user.statement)),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns whether the line is a `verify`.
+    pub fn is_verify(&self) -> bool {
+        matches!(self, Self::Verify(_) | Self::VerifyAll)
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let command = self.command();
+        match self {
+            Self::Seed(seed) => write!(f, "{command} {seed}"),
+            Self::Cluster(ClusterSetup { servers, clients, protocol, reads_by_index, lacks_prevotes }) => {
+                write!(f, "{command} servers={servers}")?;
+                write_option(f, "clients", *clients)?;
+                write_option(f, "protocol", *protocol)?;
+                write_option(f, "reads", reads_by_index.then_some("index"))?;
+                write_option(f, "prevote", lacks_prevotes.then_some("off"))
+            }
+            Self::Nodes(count) => write!(f, "{command} {count}"),
+            Self::Workload(WorkloadSetup { name, rate, time, clients }) => {
+                write!(f, "{command} {name} rate={rate} time={time}")?;
+                write_option(f, "clients", *clients)
+            }
+            Self::Stall(stall) => stall.fmt(f),
+            Self::BeginPeriod => write!(f, "{command} begin"),
+            Self::EndPeriod => write!(f, "{command} end"),
+            Self::Wait(time) => write!(f, "{command} {time}"),
+            Self::Operation(operation) => operation.fmt(f),
+            Self::Join(client, server) | Self::Connect(client, server) => write!(f, "{command} {client} {server}"),
+            Self::Link(action) => action.fmt(f),
+            Self::Server(action) => action.fmt(f),
+            Self::Verify(check) => write!(f, "{command} {}", check.name()),
+            Self::VerifyAll => write!(f, "{command} all"),
+            Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
+            Self::Load(Some(LoadSetting { rate, servers })) => {
+                write!(f, "{command} {}", *rate as f64 / 1_000.0)?;
+                write_option(f, "of", servers.clone().map(SelectedNodes::Only))
+            }
+            Self::Probe(ServiceGoal { servers, each }, limit) => {
+                write!(f, "{command} within {limit}")?;
+                write_option(f, "of", servers.clone().map(SelectedNodes::Only))?;
+                write_option(f, "each", each.map(EachServes::word))
+            }
+            Self::User(user) => f.write_str(&user.statement.canonical()),
+        }
+    }
+}
+
+/// Returns the script that has one line for each action.
+pub fn script_of<'a>(actions: impl IntoIterator<Item = &'a Action>) -> String {
+    actions.into_iter().map(|action| format!("{action}\n")).collect()
+}
+
+/// Returns the sum of the waits among these actions, or `None` if there are none.
+pub fn total_wait<'a>(actions: impl IntoIterator<Item = &'a Action>) -> Option<Span> {
+    actions.into_iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time)
+}
+
+/// `cluster servers=3 clients=2 protocol=raft reads=index prevote=off`
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClusterSetup {
+    pub servers: u32,
+    pub clients: Option<u32>,
+    /// `None` for a user's own servers, which have no name in scripts.
+    pub protocol: Option<&'static str>,
+    pub reads_by_index: bool,
+    pub lacks_prevotes: bool,
+}
+
+/// `workload lin-kv rate=20 time=16s clients=9`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WorkloadSetup {
+    pub name: String,
+    /// Requests per second.
+    pub rate: u32,
+    pub time: Span,
+    pub clients: Option<u32>,
+}
+
+/// `load 0.5 of=s1,s2`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadSetting {
+    /// Thousandths of a request per second.
+    pub rate: u64,
+    /// `None` for all servers of the workload.
+    pub servers: Option<Vec<NodeName>>,
+}
+
+fn write_option(f: &mut Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {
+    value.map_or(Ok(()), |value| write!(f, " {key}={value}"))
+}
+
+/// An operation of a client on one key: `put c1 x v7`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyOperation {
+    pub client: NodeName,
+    pub key: char,
+    pub request: KeyRequest,
+    /// The 7 of `async o7 = …`. Without it the script waits for the response.
+    pub async_id: Option<u64>,
+}
+
+/// What an operation asks for. Values are numbered: 7 is written as `v7`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyRequest {
+    Get,
+    Put(u64),
+    Cas { from: u64, to: u64 },
+}
+
+impl KeyRequest {
+    fn command(self) -> &'static str {
+        match self {
+            Self::Get => "get",
+            Self::Put(_) => "put",
+            Self::Cas { .. } => "cas",
+        }
+    }
+}
+
+impl Display for KeyOperation {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if let Some(id) = self.async_id {
+            write!(f, "async o{id} = ")?;
+        }
+        write!(f, "{} {} {}", self.request.command(), self.client, self.key)?;
+        match self.request {
+            KeyRequest::Get => Ok(()),
+            KeyRequest::Put(value) => write!(f, " v{value}"),
+            KeyRequest::Cas { from, to } => write!(f, " v{from} v{to}"),
+        }
+    }
+}
+
+impl From<LinkAction> for Action {
+    fn from(action: LinkAction) -> Self {
+        Self::Link(action)
+    }
+}
+
+impl From<ServerAction> for Action {
+    fn from(action: ServerAction) -> Self {
+        Self::Server(action)
+    }
+}

@@ -1,0 +1,153 @@
+//! Classifies the failure of a run.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use splitbrain_commands::{ProgramFailure, ScriptOutcome};
+use splitbrain_core::base::{Time, Verdict};
+
+use crate::run::headline::{HeadlineRecorder, headline_of_death};
+
+// These kinds are frozen: users keep them in file names and JSON reports.
+
+/// The kind of a failure if a server in memory panics.
+pub const KIND_PANIC: &str = "a server panics";
+/// The kind of a failure if a server dies though the script did not end it, or breaks the node protocol.
+pub const KIND_NODE_FAULT: &str = "a server fails";
+/// The kind of a failure if a run reaches a limit instead of its end.
+pub const KIND_LIMIT_REACHED: &str = "the run has no end";
+
+/// A [`Flaw`] with its cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunFailure {
+    /// What decides how a search treats the failure.
+    pub cause: FailureCause,
+    /// See [`Flaw::kind`]. It is only compared with the kinds of other failures.
+    pub kind: String,
+    /// The evidence.
+    pub text: String,
+    /// See [`ScriptOutcome::is_debuggable`].
+    pub is_debuggable: bool,
+}
+
+/// Why a run has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureCause {
+    /// A check, a command or an invariant has failed.
+    Check,
+    /// The servers have not passed a `probe`.
+    Outage,
+    /// A program with a network has exited unexpectedly. Its node stays up, and the run continued.
+    Exit,
+    /// A server has not become ready.
+    NotReady {
+        /// The line that waited for it, from 1.
+        line: usize,
+    },
+    /// A server has died, or violated the node protocol.
+    NodeFault,
+    /// A server in memory, or splitbrain itself, has panicked.
+    Panic,
+    /// The run has reached a limit.
+    Limit,
+    /// The script has an error, so it proves nothing.
+    InvalidScript,
+    /// A file or process of this machine has failed.
+    Environment,
+}
+
+impl RunFailure {
+    pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
+        Self { cause, kind: kind.to_owned(), text, is_debuggable: false }
+    }
+
+    pub(super) fn invalid_script(text: String) -> Self {
+        Self::new(FailureCause::InvalidScript, Verdict::Mistake.name(), text)
+    }
+
+    /// Returns why a run did not pass: what stopped it, or else its first finding, after what a user would see of that.
+    pub(super) fn of(outcome: &ScriptOutcome, recorder: Option<&HeadlineRecorder>) -> Option<Self> {
+        let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
+        match outcome.verdict {
+            Verdict::Failed => {
+                let finding = outcome.findings.first()?;
+                let cause = match finding.program {
+                    Some(ProgramFailure::Exited) => FailureCause::Exit,
+                    Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: finding.line },
+                    None if finding.check == "probe" => FailureCause::Outage,
+                    None => FailureCause::Check,
+                };
+                let headline = recorder.and_then(|recorder| recorder.headline(finding)).map(|line| line + "\n");
+                Some(Self::new(cause, &finding.identifier, format!("{}{finding}", headline.unwrap_or_default())))
+            }
+            Verdict::NodeFault => {
+                let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
+                if let Some(headline) = headline_of_death(outcome) {
+                    failure.text = format!("{headline}\n{}", failure.text);
+                }
+                Some(failure)
+            }
+            // `stopped` is empty if no limit was reached, but a check could not decide. The gaps say why.
+            Verdict::Undecided => stopped(FailureCause::Limit, KIND_LIMIT_REACHED),
+            Verdict::Mistake => stopped(FailureCause::InvalidScript, outcome.verdict.name()),
+            Verdict::Environment => stopped(FailureCause::Environment, outcome.verdict.name()),
+            Verdict::Passed | Verdict::Interrupted => None,
+        }
+    }
+}
+
+/// The failure of an invariant.
+#[doc(hidden)]
+impl From<Flaw> for RunFailure {
+    fn from(Flaw { kind, text }: Flaw) -> Self {
+        Self { cause: FailureCause::Check, kind, text, is_debuggable: false }
+    }
+}
+
+#[doc(hidden)]
+impl From<RunFailure> for Flaw {
+    fn from(RunFailure { kind, text, .. }: RunFailure) -> Self {
+        Self { kind, text }
+    }
+}
+
+/// What is wrong with a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Flaw {
+    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`,
+    /// `the run has no end`, or the first words of another finding. Two runs with failures of the same kind probably
+    /// fail for the same reason.
+    pub kind: String,
+    /// The evidence. It may have several lines.
+    pub text: String,
+}
+
+impl Flaw {
+    #[doc(hidden)]
+    pub fn is_panic(&self) -> bool {
+        self.kind == KIND_PANIC
+    }
+}
+
+/// The first failure that an observer of servers has found. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct FirstFailure(Rc<RefCell<Option<(Flaw, Time)>>>);
+
+impl FirstFailure {
+    /// Records a failure with its time, unless there was an earlier one.
+    pub fn note_at(&self, at: Time, failure: Flaw) {
+        self.0.borrow_mut().get_or_insert((failure, at));
+    }
+
+    /// Returns the time of the failure, if one was found.
+    #[must_use]
+    pub fn time(&self) -> Option<Time> {
+        self.0.borrow().as_ref().map(|(_, at)| *at)
+    }
+
+    /// Takes the failure out, if one was found.
+    #[must_use]
+    pub fn take(&self) -> Option<Flaw> {
+        self.0.take().map(|(failure, _)| failure)
+    }
+}

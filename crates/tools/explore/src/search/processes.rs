@@ -1,0 +1,186 @@
+//! Executes schedules and scripts with servers as processes.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use splitbrain_commands::RunOptions;
+use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::fault::StallCommand;
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
+use splitbrain_orchestrator::{InMemory, Interruption};
+use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_process::Processes;
+
+use crate::nemesis::program::{ProgramSchedule, replay_prefix};
+use crate::plan::Plan;
+use crate::run::failure::{FailureCause, RunFailure};
+use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
+use crate::shrink::Counterexample;
+use crate::switches::SearchSwitches;
+
+/// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
+#[must_use]
+pub fn is_same_on_processes(
+    text: &str,
+    servers: impl Into<ServersUnderTest>,
+    processes: Processes,
+    interruption: &Interruption,
+) -> bool {
+    let servers = servers.into();
+    let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
+    let hashed = |run: RunConfig| {
+        let hash = TraceHash::default();
+        (run.run_script(text, vec![Box::new(hash.clone())]).failure, hash.text())
+    };
+    let in_memory = hashed(servers.config(Box::new(InMemory), interruption));
+    let on_processes = hashed(servers.config(Box::new(processes), interruption));
+    // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
+    let fails = |(failure, _): &(Option<RunFailure>, _)| {
+        failure.as_ref().is_some_and(|failure| matches!(failure.cause, FailureCause::Panic | FailureCause::NodeFault))
+    };
+    in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
+}
+
+/// Executes scripts that run a user's program, one after the other.
+pub struct ProgramRunner {
+    processes: Processes,
+    /// The files of the nodes. Fields are dropped in order, so the nodes end first.
+    _directory: TemporaryDirectory,
+    interruption: Interruption,
+}
+
+impl ProgramRunner {
+    /// Creates a runner. Its processes are started by the thread that executes scripts, and end with that thread.
+    #[must_use]
+    pub fn new(processes: Processes, directory: TemporaryDirectory, interruption: &Interruption) -> Self {
+        Self { processes, _directory: directory, interruption: interruption.clone() }
+    }
+
+    /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
+    /// the result is that of a second run, in which the server must be ready only after the faults.
+    pub fn draw(&self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
+        let draw = |line: Option<usize>| {
+            self.confirm_on_new_processes(&mut |run| {
+                run.draw(&|run, traffic| schedule.drive(run, seed, traffic, line), None)
+            })
+        };
+        let outcome = draw(None);
+        match outcome.failure.as_ref().and_then(|failure| schedule.premature_wait(&outcome.plan, failure)) {
+            Some(line) => draw(Some(line)),
+            None => outcome,
+        }
+    }
+
+    /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
+    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
+        self.confirm_on_new_processes(&mut |run| replay(run, plan, tail, Vec::new())).failure
+    }
+
+    /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again. Also
+    /// returns whether the limit has ended the shrinking.
+    pub fn shrink(
+        &self,
+        found: &Counterexample,
+        schedule: &ProgramSchedule,
+        limit_seconds: Option<u64>,
+        on_attempt: &dyn Fn(),
+    ) -> (Option<Counterexample>, bool) {
+        let (begin, has_failed, is_cut_short) = (Instant::now(), Cell::new(false), Cell::new(false));
+        let run = |plan: &Plan, tail| {
+            if has_failed.get() && limit_seconds.is_some_and(|limit| begin.elapsed() >= Duration::from_secs(limit)) {
+                is_cut_short.set(true);
+                return None;
+            }
+            if has_failed.get() && plan.lacks_reboot() && !found.plan.lacks_reboot() {
+                return None;
+            }
+            on_attempt();
+            // A plan that merely isolates a restarted server would still fail after the bug is fixed.
+            let failure = self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())?;
+            has_failed.set(true);
+            Some(failure)
+        };
+        (found.shrunk_for_program(schedule, &run, &|plan, tail| self.random_stalls(plan, tail)), is_cut_short.get())
+    }
+
+    /// Executes a plan, as [`Self::run`] does, and returns its random stalls.
+    fn random_stalls(&self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
+        let recorder = StallRecorder::default();
+        // After an error no list of stalls will fail, and the plan keeps its random ones.
+        if let Ok(run) = self.next_run() {
+            replay(run, plan, tail, vec![Box::new(recorder.clone())]);
+        }
+        recorder.0.take()
+    }
+
+    /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.
+    pub(super) fn confirm_on_new_processes(
+        &self,
+        execute: &mut dyn FnMut(RunConfig) -> ScheduleOutcome,
+    ) -> ScheduleOutcome {
+        if self.interruption.early_end().is_some() {
+            return ScheduleOutcome::default();
+        }
+        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, &mut *execute);
+        // The processes of a program that supports being reset are used for several runs. If it has kept
+        // something from an earlier run, the failure would not be one of this schedule.
+        if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
+            return self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        }
+        outcome
+    }
+
+    fn next_run(&self) -> Result<RunConfig, SystemError> {
+        let spawner = Box::new(self.processes.for_next_run()?);
+        let options = RunOptions::silent(spawner, &self.interruption);
+        Ok(RunConfig { options, switches: SearchSwitches::whole() })
+    }
+}
+
+fn replay(run: RunConfig, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+    match tail {
+        Some(tail) => run.drive(&mut |run| replay_prefix(run, plan, tail), observers),
+        None => ScheduleOutcome { failure: run.run_script(&plan.to_string(), observers).failure, ..Default::default() },
+    }
+}
+
+/// Collects the commands that would repeat the random stalls of a run, in order.
+#[derive(Clone, Default)]
+struct StallRecorder(Rc<RefCell<Vec<StallCommand>>>);
+
+impl Observer for StallRecorder {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        if let Event::Node(_, NodeEvent::Stalled(stall)) = event
+            && stall.is_random
+        {
+            self.0.borrow_mut().push(StallCommand { code: stall.code, ..stall.command.clone() });
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_of_a_supervised_node_counts_only_if_it_repeats() {
+        let (nodes, interruption) = (TemporaryDirectory::new().unwrap(), Interruption::default());
+        let limit = Duration::from_secs(1);
+        let processes = Processes::on_this_processor("unused".into(), nodes.path().into(), limit, interruption.clone());
+        let runner = ProgramRunner::new(processes, nodes, &interruption);
+        for (is_supervised_timeout, failing_runs, expected) in
+            [(true, 1, (false, 2)), (true, 9, (true, 2)), (false, 1, (true, 1))]
+        {
+            let runs = Cell::new(0);
+            let outcome = runner.confirm_on_new_processes(&mut |_| {
+                runs.set(runs.get() + 1);
+                let flaw = RunFailure::new(FailureCause::NodeFault, "timeout", String::new());
+                let failure = (runs.get() <= failing_runs).then_some(flaw);
+                ScheduleOutcome { failure, is_supervised_timeout, ..Default::default() }
+            });
+            assert_eq!((outcome.failure.is_some(), runs.get()), expected);
+        }
+    }
+}

@@ -1,0 +1,581 @@
+//! The result of a search, as `master explore --format json` prints it, and how results of several machines are joined.
+//!
+//! The digest of a result depends on what was searched, which seeds were tried, what they found, and which states they
+//! reached first. It does not depend on the number of processors or machines. `docs/guides/campaigns.md` describes the fields.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use splitbrain_commands::{Script, Statement};
+use splitbrain_core::base::{Shard, Verdict, counted};
+use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::wire::Digest;
+use splitbrain_protocols::PROTOCOLS;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+use crate::nemesis::machines::script_of_seed;
+use crate::plan::{Plan, PlanLine};
+use crate::planted::{BUGS, PlantedBug};
+use crate::run::failure::Flaw;
+use crate::run::gaps::SearchGap;
+use crate::run::live::parse_schedule;
+use crate::run::tally::{NOTHING_JUDGED, Tally};
+use crate::search::SeedRange;
+use crate::search::coverage::Coverage;
+use crate::shrink::FailingSchedule;
+use crate::shrink::repeat::FailureCount;
+
+/// The version of the format.
+const REPORT_VERSION: u64 = 1;
+
+/// The result of a search.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchReport {
+    version: u64,
+    /// The release of `master`, followed by `+` and a digest of how it draws schedules.
+    pub release: String,
+    /// The command line that searches all seeds on one machine.
+    pub search: String,
+    /// A digest of the commands of the searched script, whose path alone does not identify it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_digest: Option<Digest>,
+    /// The shard that was searched, if it was not the whole search.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<String>,
+    /// The first seed of all shards.
+    pub first: u64,
+    /// The last seed of all shards.
+    pub last: u64,
+    /// How many schedules had to fail until the search ended.
+    pub findings: usize,
+    /// How many schedules were tried, from the first on without a gap.
+    pub schedules: u64,
+    /// How many schedules each shard has tried. Empty unless some shards ended early.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schedules_of_shards: Vec<u64>,
+    /// Whether the script has failed, or had no evidence, in a run without faults. No schedule was tried then, and
+    /// [`Self::found`] or [`Self::gaps`] are about that run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub broken_without_faults: bool,
+    /// The schedules that failed, sorted by seed.
+    pub found: Vec<ReportedSchedule>,
+    /// Schedules after the last finding that was asked for. Shards find these if they get further than one machine
+    /// would.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub found_later: Vec<ReportedSchedule>,
+    /// How many abstract states were reached.
+    pub states: u64,
+    /// The abstract states, and the first seed that reached each.
+    pub coverage: Coverage,
+    /// What has happened in the schedules. `None` if the search has ended with its findings: shards go further than one
+    /// machine then, and their counts would not add up to its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tried: Option<Tally>,
+    /// Why a search without findings does not pass.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecided: Option<UndecidedSearch>,
+    /// What the search could not test.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<SearchGap>,
+    /// The digest of the result.
+    pub digest: Digest,
+}
+
+/// The reason why a search without a failure is no pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "snake_case")]
+pub enum UndecidedSearch {
+    /// The time was over first, or the shard has no seed.
+    #[error("no schedule ran to completion")]
+    NoSchedule,
+    /// All schedules are [unjudged](Tally::unjudged).
+    #[error("{NOTHING_JUDGED}")]
+    NothingJudged,
+    /// Checks rest on [gaps](SearchReport::gaps).
+    #[error("not every schedule could be decided; to repeat one, add `--seeds SEED`")]
+    Gaps,
+    /// The script is [broken without faults](SearchReport::broken_without_faults).
+    #[error("the script has no evidence even without faults, so nothing was searched")]
+    NoEvidenceWithoutFaults,
+}
+
+/// A schedule that failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportedSchedule {
+    /// The seed of the schedule.
+    pub seed: u64,
+    /// What is broken, as in [`Flaw::kind`].
+    pub kind: String,
+    /// The evidence.
+    pub text: String,
+    /// The shortened script.
+    pub script: String,
+    /// How often the script fails, if its program keeps time by the wall clock. Other scripts always fail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated: Option<FailureCount>,
+    /// The path of the saved script.
+    pub saved: Option<PathBuf>,
+    /// The name of the planted bug without which the script passes.
+    #[serde(skip)]
+    pub plant: Option<&'static str>,
+    /// Whether the script kills a user's program.
+    #[serde(skip)]
+    pub kills_program: bool,
+    /// Whether `master debug` can repeat the failure.
+    #[serde(default, rename = "debuggable", skip_serializing_if = "std::ops::Not::not")]
+    pub is_debuggable: bool,
+}
+
+impl ReportedSchedule {
+    /// Creates the entry of a schedule that is not saved yet.
+    #[must_use]
+    pub fn new(found: FailingSchedule, plant: Option<&'static str>) -> Self {
+        let FailingSchedule { seed, script, flaw: Flaw { kind, text }, .. } = found;
+        Self {
+            seed,
+            kind,
+            text,
+            script,
+            repeated: None,
+            saved: None,
+            plant,
+            kills_program: false,
+            is_debuggable: false,
+        }
+    }
+}
+
+/// Compares names, because a plan that is read from a stored report has only user lines.
+pub(super) fn kills_program(plan: &Plan) -> bool {
+    let has = |command| plan.actions().any(|action| action.command() == command);
+    // The hint is about lost state, and most findings of episodes have a `kill` for other reasons.
+    plan.lines.iter().any(PlanLine::is_run) && has("kill") && !has("probe")
+}
+
+/// The search that a report is about.
+#[derive(Clone, Debug)]
+pub struct SearchedPart {
+    /// See [`SearchReport::search`].
+    pub search: String,
+    /// See [`SearchReport::script_digest`].
+    pub script_digest: Option<Digest>,
+    /// The seeds that were to be tried.
+    pub seeds: SeedRange,
+    /// See [`SearchReport::findings`].
+    pub findings: usize,
+}
+
+/// The seeds whose schedules show how a release draws them.
+const SAMPLE: std::ops::RangeInclusive<u64> = 1..=3;
+
+impl SearchedPart {
+    /// Returns the digest of a script. Comments and layout do not change it.
+    #[must_use]
+    pub fn digest_of(script: &Script) -> Digest {
+        let lines: Vec<_> = script.statements.iter().map(Statement::canonical).collect();
+        Digest(xxh3_128(lines.join("\n").as_bytes()))
+    }
+
+    /// Returns the release of this program, with a digest of some of its schedules. Two releases that draw different
+    /// schedules differ in it.
+    #[must_use]
+    pub fn release() -> String {
+        let of_protocol = |protocol| SAMPLE.map(move |seed| script_of_seed(protocol, seed));
+        let schedules: String = PROTOCOLS.iter().flat_map(of_protocol).collect();
+        format!("{}+{:08x}", env!("CARGO_PKG_VERSION"), xxh3_64(schedules.as_bytes()) >> 32)
+    }
+}
+
+impl SearchReport {
+    /// Creates the report of a search, with its digest.
+    #[must_use]
+    pub fn new(
+        release: String,
+        part: SearchedPart,
+        schedules: u64,
+        found: Vec<ReportedSchedule>,
+        coverage: Coverage,
+    ) -> Self {
+        let SearchedPart { search, script_digest, seeds: SeedRange { first, last, shard }, findings } = part;
+        let shard = Some(shard).filter(|shard| *shard != Shard::WHOLE).map(|shard| shard.to_string());
+        Self {
+            version: REPORT_VERSION,
+            release,
+            search,
+            script_digest,
+            shard,
+            first,
+            last,
+            findings,
+            schedules,
+            found,
+            states: coverage.states(),
+            coverage,
+            ..Self::default()
+        }
+        .with_digest()
+    }
+
+    /// Turns an empty report into that of a script that has failed without faults.
+    pub(super) fn failed_without_faults(self, found: ReportedSchedule) -> Self {
+        Self { broken_without_faults: true, found: vec![found], ..self }.with_digest()
+    }
+
+    /// Turns an empty report into that of a script that has had no evidence without faults.
+    pub(super) fn undecided_without_faults(self, gaps: Vec<SearchGap>) -> Self {
+        Self { broken_without_faults: true, undecided: Some(UndecidedSearch::NoEvidenceWithoutFaults), gaps, ..self }
+    }
+
+    /// Adds what has happened in the schedules, unless the search has ended with its findings.
+    #[must_use]
+    pub fn with_tally(self, tally: Tally) -> Self {
+        let mut gaps = tally.gaps.of_search(self.schedules);
+        if !self.found.is_empty() {
+            // There is no pass to qualify, but a fallback may explain a finding.
+            gaps.retain(|it| it.gap.kind == GapKind::HostFallback);
+        }
+        let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
+        let undecided = match self.schedules {
+            _ if !self.found.is_empty() => None,
+            0 => Some(UndecidedSearch::NoSchedule),
+            schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
+            _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
+            _ => None,
+        };
+        let tried = if self.found.len() < self.findings { Some(tally) } else { None };
+        Self { tried, undecided, gaps, ..self }
+    }
+
+    /// Returns the verdict, if warnings are allowed.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        let is_judged = self.tried.as_ref().is_some_and(|tally| tally.unjudged < self.schedules);
+        match self.undecided {
+            _ if !self.found.is_empty() || !self.found_later.is_empty() => Verdict::Failed,
+            None if is_judged => Verdict::Passed,
+            None | Some(_) => Verdict::Undecided,
+        }
+    }
+
+    /// Returns what the search rests on, if it has passed: `8 seeds, 16 checks held; load: …`.
+    #[must_use]
+    pub fn grounds(&self) -> Option<String> {
+        let evidence = self.tried.as_ref()?.evidence.as_ref()?;
+        (self.verdict() == Verdict::Passed).then(|| format!("{}, {evidence}", counted(self.schedules, "seed")))
+    }
+
+    /// Returns how many seeds were to be tried.
+    #[must_use]
+    pub fn seeds(&self) -> u64 {
+        self.range().count()
+    }
+
+    /// Describes the shards that have not tried all of their seeds, if some ended early.
+    pub fn early_shards(&self) -> impl Iterator<Item = String> {
+        let counts = &self.schedules_of_shards;
+        let shards = Shard::first_of(counts.len()).into_iter().flat_map(Shard::all);
+        shards.zip(counts).filter_map(|(shard, tried)| {
+            let all = SeedRange { shard, ..self.range() }.count();
+            if *tried < all { Some(format!("shard {shard} ran only {tried} of {all} schedules")) } else { None }
+        })
+    }
+
+    /// Restores the fields of a report from a file for which the stored format has only the command line and the script.
+    fn restore_unstored_fields(&mut self) {
+        let is_planted = |bug: &&PlantedBug| self.search.starts_with(&format!("master explore --plant {} ", bug.name));
+        let plant = BUGS.iter().find(is_planted).map(|bug| bug.name);
+        for found in &mut self.found {
+            found.plant = plant;
+            found.kills_program =
+                parse_schedule(&found.script, None).is_ok_and(|it| kills_program(&Plan::compile(&it)));
+        }
+    }
+
+    fn with_digest(self) -> Self {
+        Self { digest: self.computed_digest(), ..self }
+    }
+
+    fn computed_digest(&self) -> Digest {
+        let found: Vec<_> =
+            self.found.iter().map(|ReportedSchedule { seed, kind, script, .. }| (seed, kind, script)).collect();
+        // A new version must not change the digest of the same result. Stored digests cover the first version number.
+        let release = match self.release.split_once('+') {
+            Some((_, schedules)) => format!("0.1.0+{schedules}"),
+            None => self.release.clone(),
+        };
+        let searched = (&release, &self.search, &self.shard);
+        let all = (searched, self.schedules, &self.schedules_of_shards, found, &self.coverage);
+        Digest(xxh3_128(&serde_json::to_vec(&all).expect("texts and numbers")))
+    }
+
+    fn range(&self) -> SeedRange {
+        let shard = self.shard.as_ref().and_then(|shard| shard.parse().ok()).unwrap_or(Shard::WHOLE);
+        SeedRange { first: self.first, last: self.last, shard }
+    }
+
+    /// Returns whether all seeds up to this one were tried.
+    fn has_tried(&self, seed: u64) -> bool {
+        self.range().at(self.schedules).is_none_or(|next| next > seed)
+    }
+}
+
+/// How many missing shards a message names at most.
+const NAMED: usize = 10;
+
+/// Describes which shards are missing, of which there is at least one, and how to run the first of them.
+fn missing_shards(search: &str, shards: &[Shard]) -> String {
+    let names: Vec<_> = shards.iter().take(NAMED).map(Shard::to_string).collect();
+    let more = if shards.len() > NAMED { format!(" and {} more", shards.len() - NAMED) } else { String::new() };
+    let (noun, is) = if shards.len() == 1 { ("shard", "is") } else { ("shards", "are") };
+    let name = &names[0];
+    let file = shards[0].index();
+    format!(
+        "{noun} {}{more} {is} missing; run this command and save its output in the same directory, for example as \
+         {file}.json:\n  {search} --shard {name} --format json",
+        names.join(", ")
+    )
+}
+
+/// Parses a result, and checks its digest. `file` is the name of the file in messages.
+fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), String> {
+    #[derive(Deserialize)]
+    struct Version {
+        version: Option<u64>,
+    }
+    let refuse = |why: &str| Err(format!("{file} {why}"));
+    let unreadable = |reason: &dyn Display| {
+        format!(
+            "{file} is not a report from `master explore --format json`: {reason}; rerun its shard, or remove the file"
+        )
+    };
+    if text.trim().is_empty() {
+        return refuse("is empty: its shard is still running or was killed; wait for it, or rerun it");
+    }
+    // The version is read first: another version may lack fields, and would only be called unreadable.
+    let Version { version } = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
+    let version = version.ok_or_else(|| unreadable(&"missing field `version`"))?;
+    if version != REPORT_VERSION {
+        return refuse(&format!(
+            "has format version {version}, but this master reads version {REPORT_VERSION}; run all shards with the \
+             same release"
+        ));
+    }
+    let mut report: SearchReport = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
+    if report.digest != report.computed_digest() {
+        return refuse("is corrupt: its digest does not match its contents; copy it again, or rerun its shard");
+    }
+    report.restore_unstored_fields();
+    match &report.shard {
+        None => refuse("is the report of a whole search, not of a shard, and needs no merging; remove it"),
+        Some(shard) => Ok((shard.parse().map_err(|error| unreadable(&error))?, report)),
+    }
+}
+
+/// Joins the results of all shards of a search. Each is given with the name of its file. The result equals that of one
+/// machine that has tried all seeds. If some shards ended early, it contains what they have.
+///
+/// # Errors
+/// If a file is no result of a shard, or belongs to another search, or if a shard is missing or occurs twice.
+pub fn merge(files: &[(String, String)]) -> Result<SearchReport, String> {
+    let mut shards = BTreeMap::<Shard, (&str, SearchReport)>::new();
+    for (file, text) in files {
+        let (shard, report) = read(file, text)?;
+        if let Some((other, first)) = shards.values().next() {
+            check_same_search(file, &report, other, first)?;
+        }
+        if let Some((other, _)) = shards.insert(shard, (file, report)) {
+            return Err(format!("{file} and {other} are both shard {shard}; remove one of them"));
+        }
+    }
+    let Some((any, (_, first))) = shards.first_key_value() else {
+        let hint = "save the output of `master explore --shard 1/N --format json` in a .json file";
+        return Err(format!("no shard reports found; {hint}"));
+    };
+    let missing: Vec<_> = any.all().filter(|shard| !shards.contains_key(shard)).collect();
+    if !missing.is_empty() {
+        return Err(missing_shards(&first.search, &missing));
+    }
+    Ok(joined(&shards.into_values().map(|(_, report)| report).collect::<Vec<_>>()))
+}
+
+fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &SearchReport) -> Result<(), String> {
+    if one.search != first.search {
+        return Err(format!(
+            "{file} and {other} are from different searches; use one directory per search\n  {file}: {}\n  {other}: {}",
+            one.search, first.search
+        ));
+    }
+    if one.release != first.release {
+        return Err(format!(
+            "{file} is from master {}, but {other} is from master {}, which generates different schedules from the \
+             same seeds; run all shards with the same release",
+            one.release, first.release
+        ));
+    }
+    if one.script_digest != first.script_digest {
+        return Err(format!(
+            "{file} and {other} are from different versions of the script; run all shards with the same script and \
+             release"
+        ));
+    }
+    let (shard, other_shard) = (one.range().shard, first.range().shard);
+    if shard.count() != other_shard.count() {
+        return Err(format!(
+            "{file} is shard {shard}, but {other} is shard {other_shard}; the number of shards must be the same"
+        ));
+    }
+    Ok(())
+}
+
+/// Joins the results of all shards, given in the order of the shards.
+fn joined(shards: &[SearchReport]) -> SearchReport {
+    if let Some(broken) = shards.iter().filter(|shard| shard.broken_without_faults).max_by_key(|it| it.verdict()) {
+        // Each shard has made the same run. Only in real time, others may have got further.
+        let searched = shards.iter().filter(|shard| !shard.broken_without_faults);
+        let found_later = searched.flat_map(|shard| shard.found.iter().cloned()).collect();
+        return SearchReport { shard: None, found_later, ..broken.clone() }.with_digest();
+    }
+    let mut found: Vec<_> = shards.iter().flat_map(|shard| shard.found.iter().cloned()).collect();
+    found.sort_by_key(|found| found.seed);
+    let mut coverage = Coverage::default();
+    for shard in shards {
+        coverage.join(&shard.coverage);
+    }
+    let SearchReport { release, search, script_digest, first, last, findings, .. } = shards[0].clone();
+    let counts: Vec<_> = shards.iter().map(|shard| shard.schedules).collect();
+    // One machine would stop at the last finding that was asked for. Shards may have gone further.
+    let end = findings.checked_sub(1).and_then(|index| found.get(index)).map(|found| found.seed);
+    // That finding is certain only if no shard has left out an earlier seed.
+    let end = end.filter(|seed| shards.iter().all(|shard| shard.has_tried(*seed)));
+    let (schedules, found_later) = match end {
+        Some(end) => {
+            coverage.truncate_after(end);
+            (end - first + 1, found.split_off(findings))
+        }
+        None => (counts.iter().sum(), Vec::new()),
+    };
+    let part = SearchedPart { search, script_digest, seeds: SeedRange::all(first, last), findings };
+    let mut tally = Tally::default();
+    for tried in shards.iter().flat_map(|shard| &shard.tried) {
+        tally.add(tried);
+    }
+    let report = SearchReport::new(release, part, schedules, found, coverage).with_tally(tally);
+    let has_gaps = end.is_none() && has_gaps(&counts);
+    SearchReport { found_later, schedules_of_shards: if has_gaps { counts } else { Vec::new() }, ..report }
+        .with_digest()
+}
+
+/// Returns whether some shards have tried later seeds while others have left out earlier ones.
+fn has_gaps(counts: &[u64]) -> bool {
+    let (all, shards) = (counts.iter().sum::<u64>(), counts.len() as u64);
+    (0..).zip(counts).any(|(index, count)| *count != all.saturating_sub(index).div_ceil(shards))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{ScheduleOutcome, Search, search};
+
+    use super::*;
+
+    /// Returns the report of a search in which the seeds `failing` fail, and whose time is over after `ends_after`
+    /// schedules.
+    fn report(shard: Shard, findings: usize, failing: &[u64], ends_after: u64) -> SearchReport {
+        let seeds = SeedRange { first: 1, last: 40, shard };
+        let mut coverage = Coverage::default();
+        let tried = std::sync::atomic::AtomicU64::new(0);
+        let options = Search {
+            seeds,
+            // With several threads the last schedule may have begun before the time is over.
+            jobs: if ends_after == u64::MAX { 3 } else { 1 },
+            findings,
+            runner: &|_| {
+                Box::new(|seed| {
+                    let flaw = Flaw { kind: "odd".to_owned(), text: format!("{seed} is odd") };
+                    let states = [0, 1, 2].map(|part| u32::try_from(seed * part / 3).unwrap()).into();
+                    ScheduleOutcome {
+                        failure: failing.contains(&seed).then(|| flaw.into()),
+                        states,
+                        ..ScheduleOutcome::default()
+                    }
+                })
+            },
+            keep: &|found| ReportedSchedule::new(found.into(), None),
+            is_over: &|| tried.load(std::sync::atomic::Ordering::Relaxed) >= ends_after,
+        };
+        let (found, schedules) = search(&options, &mut |seed, outcome| {
+            tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            coverage.add(seed, &outcome.states);
+        });
+        let part = SearchedPart { search: "explore".to_owned(), script_digest: None, seeds, findings };
+        SearchReport::new("1".to_owned(), part, schedules, found, coverage).with_tally(Tally::default())
+    }
+
+    fn shards(count: usize) -> impl Iterator<Item = Shard> {
+        format!("1/{count}").parse::<Shard>().unwrap().all()
+    }
+
+    fn file(report: &SearchReport) -> (String, String) {
+        let shard = report.shard.as_deref().unwrap_or("all").replace('/', "-of-");
+        (format!("{shard}.json"), serde_json::to_string(report).unwrap())
+    }
+
+    #[test]
+    fn shards_together_have_the_result_of_one_machine() {
+        for (findings, failing) in
+            [(1, &[][..]), (1, &[7, 9, 23]), (2, &[7, 9, 23]), (2, &[1, 4, 40]), (9, &[2, 3, 39])]
+        {
+            let one = report(Shard::WHOLE, findings, failing, u64::MAX);
+            assert_eq!(one.found.len(), failing.len().min(findings));
+            for count in 2..6 {
+                let files: Vec<_> =
+                    shards(count).map(|shard| file(&report(shard, findings, failing, u64::MAX))).collect();
+                let merged = merge(&files).unwrap();
+                assert_eq!(merged.digest, one.digest, "{count} shards, {findings} of {failing:?}");
+                assert_eq!(SearchReport { found_later: Vec::new(), ..merged }, one);
+            }
+        }
+    }
+
+    #[test]
+    fn what_shards_have_found_that_ended_early_is_kept() {
+        let early = |shard: Shard| report(shard, 9, &[3, 8], if shard.index() == 1 { 4 } else { u64::MAX });
+        let files: Vec<_> = shards(3).map(|shard| file(&early(shard))).collect();
+        let merged = merge(&files).unwrap();
+        assert_eq!(merged.found.iter().map(|found| found.seed).collect::<Vec<_>>(), [3, 8]);
+        let [first, second, third] = merged.schedules_of_shards[..] else { panic!("{merged:?}") };
+        assert_eq!((second, third, merged.schedules), (13, 13, first + 26));
+        assert!((4..14).contains(&first), "{first}");
+        let early: Vec<_> = merged.early_shards().collect();
+        assert_eq!(early, [format!("shard 1/3 ran only {first} of 14 schedules")]);
+    }
+
+    #[test]
+    fn what_cannot_be_joined_says_what_would_be_right() {
+        let one = |shard: &str| report(shard.parse().unwrap(), 1, &[], u64::MAX);
+        let refused = |files: &[(String, String)]| merge(files).unwrap_err();
+        let [first, second] = ["1/3", "2/3"].map(one);
+        let other = SearchReport { search: "explore --plant x".to_owned(), ..second.clone() }.with_digest();
+        let later = SearchReport { release: "2".to_owned(), ..second.clone() }.with_digest();
+        let changed = SearchReport { schedules: 3, ..second.clone() };
+        let newer = SearchReport { version: 2, ..second };
+        let named = |name: &str, text: &str| (name.to_owned(), text.to_owned());
+        let texts = [
+            refused(&[]),
+            refused(&[file(&first)]),
+            refused(&[file(&one("7/20"))]),
+            refused(&[file(&first), named("again.json", &file(&first).1)]),
+            refused(&[file(&first), file(&other)]),
+            refused(&[file(&first), file(&later)]),
+            refused(&[file(&first), file(&one("2/4"))]),
+            refused(&[file(&first), file(&changed)]),
+            refused(&[file(&newer)]),
+            refused(&[file(&report(Shard::WHOLE, 1, &[], u64::MAX))]),
+            refused(&[named("empty.json", "\n")]),
+            refused(&[named("old.json", r#"{"first":1,"last":9,"schedules":9,"found":[]}"#)]),
+            refused(&[named("page.json", "<html>")]),
+        ];
+        insta::assert_snapshot!(texts.join("\n"));
+    }
+}

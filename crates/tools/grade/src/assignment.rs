@@ -1,0 +1,240 @@
+//! The scripts of an assignment, with their points and the program that they run.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use splitbrain_commands::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
+use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_golden::{compares_output, is_script};
+use splitbrain_script as script;
+use splitbrain_script::{DiagnosticReport, Source};
+
+use crate::marks::{Points, SubmissionMarks};
+use crate::reports::submission_files;
+
+/// The most points of one script.
+const MAX_POINTS: u64 = 10_000;
+
+/// A script as it is run on each submission.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct GradedScript {
+    /// The name of the file without its ending.
+    pub name: String,
+    /// What the script is worth.
+    pub points: Points,
+    /// The script, in lines, with the program of the command line.
+    pub text: String,
+    /// The directory of its golden files, if it has any.
+    pub golden: Option<PathBuf>,
+    /// A warning if the script seems to lack its golden files.
+    pub gap: Option<Gap>,
+    /// The first words of the commands that `run` gives to servers and clients.
+    pub programs: Vec<String>,
+}
+
+pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolError> {
+    Err(ToolError::usage(text))
+}
+
+/// Reads the scripts in a directory, in the order of their names. `goldens` is the directory with a directory of golden
+/// files for each script that has any, and `program` the command in place of that after `run`.
+///
+/// # Errors
+/// There is no script, or one has an error, runs no program or checks nothing.
+pub fn read_scripts(
+    folder: &Path,
+    goldens: Option<&Path>,
+    program: Option<&str>,
+) -> Result<Vec<GradedScript>, ToolError> {
+    let Ok(entries) = fs::read_dir(folder) else {
+        return usage_error(format!("--scripts: no such directory: {}", folder.display()));
+    };
+    let mut paths: Vec<_> =
+        entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
+    // `10-kafka` comes after `9-counter`.
+    paths.sort_by_cached_key(|path| {
+        let name = path.file_stem().unwrap_or_default().display().to_string();
+        (name.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
+    });
+    if paths.is_empty() {
+        return usage_error(format!("--scripts: {} contains no .txt, .yaml or .yml files", folder.display()));
+    }
+    if let Some([one, other]) = paths.windows(2).find(|pair| pair[0].file_stem() == pair[1].file_stem()) {
+        return usage_error(format!(
+            "{} and {} would have the same name in the results; rename one of them",
+            one.display(),
+            other.display()
+        ));
+    }
+    let read = |path: &PathBuf| match read_script(path, goldens, program) {
+        Err(ToolError::Invalid(text)) if paths.iter().any(|other| includes(other, path)) => {
+            let help = "if it is only meant to be included, move it to a subdirectory";
+            Err(ToolError::Invalid(format!("{text}\nhelp: {} is also graded on its own; {help}", path.display())))
+        }
+        result => result,
+    };
+    let mut scripts: Vec<_> = paths.iter().map(read).collect::<Result<_, _>>()?;
+    if goldens.is_some() && scripts.iter().all(|script| script.golden.is_none()) {
+        let message = "--snapshots has no directory for any script, so no golden file was compared; correct the path";
+        for script in &mut scripts {
+            script.gap = Some(Gap::warning(GapKind::NoEvidence, message));
+        }
+    }
+    Ok(scripts)
+}
+
+fn includes(path: &Path, other: &Path) -> bool {
+    let (Ok(source), Ok(other)) = (Source::from_file(path), other.canonicalize()) else { return false };
+    script::expand_each(&TABLE, &source, |_, _| {}).is_some_and(|included| included.contains(&other))
+}
+
+fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, ToolError> {
+    let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
+    // The name is that of a directory among the reports of each submission.
+    let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
+    if reports.iter().map(|(file, _)| *file).chain([".", "..", "build.log"]).any(|taken| taken == name) {
+        return usage_error(format!("{shown}: the name `{name}` is already used in the results; rename the script"));
+    }
+    let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
+    let source = Source::from_bytes(&shown, bytes.clone())?;
+    let mut script = script::parse(&TABLE, &source)?;
+    if let Some(listed) = script::matrix(&TABLE, &source).iter().flatten().next() {
+        return usage_error(format!(
+            "{shown} lists several values for `{}`, but only the first would be graded; write one script for each value, and `include` the common lines",
+            listed.name
+        ));
+    }
+    let points = points_of(&script, &String::from_utf8_lossy(&bytes))?;
+    let text = match program {
+        Some(program) => with_program(&mut script, program)?,
+        None => script.canonical(),
+    };
+    let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
+    let Some(first_run) = script.statements.iter().position(|statement| statement.action.node_spec().is_some()) else {
+        return usage_error(format!(
+            "{shown} has no `run` command, so it would not start the submission; add `run`, or pass --program"
+        ));
+    };
+    if !joined_nodes(&script.statements[first_run..]).iter().any(|node| node.is_server()) {
+        return usage_error(format!(
+            "{shown} starts no server after `run`, so it would not run the submission; put `run` before `nodes` or `cluster`"
+        ));
+    }
+    let golden = goldens.map(|goldens| goldens.join(&name)).filter(|golden| golden.is_dir());
+    let statements = || script.statements.iter().flat_map(Statement::and_nested);
+    // A snapshot checks something only with a golden file.
+    let is_snapshot = |statement: &Statement| statement.action.facts().snapshot_name.is_some();
+    let has_snapshots = statements().any(is_snapshot);
+    let is_compared = match &golden {
+        Some(golden) => has_snapshots || compares_output(golden)?,
+        None => false,
+    };
+    if !is_compared && !statements().any(|statement| statement.command.is_check && !is_snapshot(statement)) {
+        return usage_error(format!(
+            "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
+        ));
+    }
+    let runs = statements().filter(|statement| statement.action.node_spec().is_some());
+    let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
+    let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
+    let programs = programs.collect();
+    let lacks_goldens = has_snapshots && goldens.is_some() && golden.is_none();
+    let message = "the snapshots were not compared, because --snapshots has no directory for this script";
+    let gap = lacks_goldens.then(|| Gap::warning(GapKind::NoEvidence, message));
+    Ok(GradedScript { name, points, text, golden, gap, programs })
+}
+
+/// Parses a script in lines, and checks it against its servers.
+pub(super) fn parse(name: &str, text: &str) -> Result<Script, DiagnosticReport> {
+    parse_checked(&Source::from_bytes(name, text.into())?, |statements| check(statements, None))
+}
+
+/// Returns a script with another command after each `run`, or with a `run` before it if it has none.
+fn with_program(script: &mut Script, program: &str) -> Result<String, ToolError> {
+    let line = format!("run {}\n", serde_json::json!(program));
+    let command = script::parse(&TABLE, &Source::from_bytes("--program", line.clone().into())?)?.statements[0]
+        .arguments[0]
+        .clone();
+    let mut runs = script.statements.iter_mut().filter(|statement| statement.action.node_spec().is_some()).peekable();
+    let first_line = if runs.peek().is_none() { line } else { String::new() };
+    for run in runs {
+        run.arguments[0].clone_from(&command);
+    }
+    Ok(first_line + &script.canonical())
+}
+
+/// Returns the points that the comment `# points 2` gives a script, or else one. `text` is its source.
+fn points_of(script: &Script, text: &str) -> Result<Points, ToolError> {
+    let mut found = None;
+    for comment in script.remarks.comments() {
+        let comment = comment.trim_start_matches(['#', '/']);
+        let place = || match (1..).zip(text.lines()).filter(|(_, line)| line.trim_end().ends_with(comment)).last() {
+            Some((number, _)) => format!("{}:{number}", script.source_name),
+            None => script.source_name.clone(),
+        };
+        let is_keyword = |word: &str| ["points", "point"].iter().any(|known| word.eq_ignore_ascii_case(known));
+        let is_number = |word: &str| word.starts_with(|c: char| c.is_ascii_digit());
+        let value = match comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..] {
+            [word, value] if is_keyword(word) => value,
+            [word, value, ..] if is_keyword(word) && is_number(value) => value,
+            [value, word, ..] if is_keyword(word) && is_number(value) => value,
+            _ => continue,
+        };
+        let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MAX_POINTS * Points::ONE.0)
+        else {
+            return usage_error(format!(
+                "{}: points must be a number from 0 to {MAX_POINTS}, as in `# points 2.5`",
+                place()
+            ));
+        };
+        if found.replace(Points(points)).is_some() {
+            return usage_error(format!("{}: duplicate `# points` comment", place()));
+        }
+    }
+    Ok(found.unwrap_or(Points::ONE))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_that_does_not_fit_into_memory_is_a_system_error() {
+        let Err(mut report) = parse("a.txt", "heel\n") else { panic!("the command is unknown") };
+        report.is_out_of_memory = true;
+        assert!(matches!(ToolError::from(report), ToolError::Environment(_)));
+    }
+
+    #[test]
+    fn points_are_the_beginning_of_a_comment() {
+        for (text, points) in [
+            ("nodes 1\n", Some("1")),
+            ("# The claim.\n# points 2.5\r\n", Some("2.5")),
+            ("\u{feff}#Points: 0\n", Some("0")),
+            ("# points of failure are many\n", Some("1")),
+            ("nodes 1 # points 5\n", Some("5")),
+            ("# 4 points\n", Some("4")),
+            ("# points 4 (bonus)\n", Some("4")),
+            ("// points 5\n", Some("5")),
+            ("nodes 1 //points=5\n", Some("5")),
+            ("## points 5\n", Some("5")),
+            ("/// points 5\n", Some("5")),
+            ("nodes 1\nexit\n// points 5\n", Some("5")),
+            ("run \"a 'b#c' http://d\" // points 5\n", Some("5")),
+            ("run \"a '# 5 points' '// points 6'\"\n", Some("1")),
+            ("# points 5\nsteps:\n  - nodes: 1\n", Some("5")),
+            ("steps:\n  - nodes: 1 # points 5\n", Some("5")),
+            ("// points two\n", None),
+            ("// points 1\n# points 2\n", None),
+            ("# points two\n", None),
+            ("# points -1\n", None),
+            ("# points 1\n# points 1\n", None),
+        ] {
+            let name = if text.contains("steps:") { "a.yaml" } else { "a.txt" };
+            let script = parse(name, text).unwrap();
+            assert_eq!(points_of(&script, text).ok().map(|points| points.to_string()).as_deref(), points, "{text}");
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! The sandbox in which `master grade` runs a program that nobody trusts.
+//!
+//! The program has namespaces of its own for processes, network, mounts and shared memory. It sees the system's
+//! directories, which it cannot change, and the directories of its own node; see `root.rs`. `watch.rs` ends it at its
+//! limits.
+//!
+//! Three processes form a chain, and each ends with the one before it:
+//! 1. [`run_in_sandbox`] makes the namespaces, and ends as the program has ended.
+//! 2. The first process of the PID namespace mounts the directories, and watches the limits. The program can neither
+//!    signal nor trace it. When it ends, the kernel kills all processes in the namespace.
+//! 3. The program, or its supervisor, without capabilities.
+//!
+//! Deliberately missing: a defence against bugs of the kernel, which a virtual machine gives; and cgroups, whose count
+//! of memory includes the page cache and so depends on what else the host has done.
+
+mod root;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{ExitCode, ExitStatus, exit};
+
+use nix::libc;
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_pdeathsig};
+use nix::sys::signal::{SigSet, Signal};
+use rustix::mount::{MountFlags, mount};
+use rustix::process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit};
+use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
+use serde::{Deserialize, Serialize};
+use splitbrain_os::platform::{Linux, Platform as _};
+use splitbrain_sys::arch;
+use splitbrain_sys::{ForkResult, fork};
+
+use crate::guard::{close_stdin_and_stdout, end_like, open_null};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::linux::executable::Executable;
+use crate::linux::host_errors::{is_refusal, while_trying};
+use crate::linux::namespaces::{enter_new_namespaces, map_ids, start_loopback};
+use crate::linux::socket_filter::restrict_socket_families;
+use crate::process_tree::exit_status;
+use crate::program_variables::escape_variable;
+
+pub use root::{SYSTEM_FOLDERS, SandboxFolders};
+pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
+
+/// The user and the group as which a program runs if the master is root.
+pub const NOBODY: u32 = 65_534;
+
+/// A sandbox for one program.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Sandbox {
+    /// The directories that the program sees. `None` means that there is no sandbox, and only the limits hold.
+    pub folders: Option<SandboxFolders>,
+    /// The directory in which the program begins, as it sees that.
+    pub working_folder: PathBuf,
+    /// Environment variables in addition to those of this process. They override `env=`.
+    pub variables: Vec<(String, String)>,
+    /// What the program may use.
+    pub limits: ResourceLimits,
+    /// Whether the program may make symbolic links and FIFOs. The master opens files in the directories of
+    /// nodes, and must not be led elsewhere by them.
+    pub may_link: bool,
+    /// The file for a [`SandboxReport`], outside of the sandbox.
+    pub report: PathBuf,
+    /// The file that receives the program's standard error, directly or through a pipe.
+    pub log: PathBuf,
+}
+
+/// Why a sandbox has ended its program, or has not started it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SandboxReport {
+    /// The machine has refused the sandbox, for this reason.
+    Refused(String),
+    /// The sandbox could not be set up for another reason, such as a full disk.
+    Failed(String),
+    /// The program has gone over a limit.
+    Exceeded(ExceededLimit),
+}
+
+impl SandboxReport {
+    /// Returns the reports in a file. A node that is restarted has several sandboxes.
+    #[must_use]
+    pub fn read(file: &Path) -> Vec<Self> {
+        let text = fs::read_to_string(file).unwrap_or_default();
+        text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    fn of_error(error: &io::Error) -> Self {
+        if is_refusal(error) { Self::Refused(error.to_string()) } else { Self::Failed(error.to_string()) }
+    }
+
+    fn write(&self, mut file: &File) {
+        // An error is ignored: the program is ended all the same, and its run fails.
+        let _ = file.write_all(format!("{}\n", serde_json::json!(self)).as_bytes());
+    }
+}
+
+/// Runs a program in a sandbox, and returns its exit code. If a signal killed the program, that signal kills this
+/// process, which must have a single thread.
+///
+/// # Errors
+/// The kernel refuses something. The report has the reason too.
+pub fn run_in_sandbox(sandbox: &Sandbox, words: &[String]) -> io::Result<ExitCode> {
+    let report = File::options().create(true).append(true).open(&sandbox.report)?;
+    let refuse = |error: &io::Error| SandboxReport::of_error(error).write(&report);
+    start_first_process(sandbox, words, &report).inspect_err(refuse).map(end_like)
+}
+
+fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<ExitStatus> {
+    // The guard sends SIGTERM to the whole process group, and means the program.
+    SigSet::from(Signal::SIGTERM).thread_block()?;
+    let null = open_null()?;
+    if sandbox.folders.is_some() {
+        let others = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS;
+        enter_new_namespaces(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | others)?;
+        start_loopback().map_err(while_trying("bring up the loopback device"))?;
+    }
+    // The first process of a namespace cannot die of a signal of its own, so it sends the program's status.
+    let (mut status, sender) = io::pipe()?;
+    let ForkResult::Parent { child: first } = fork()? else {
+        match be_first_process(sandbox, words, report, &null) {
+            Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
+            Err(error) => SandboxReport::of_error(&error).write(report),
+        }
+        exit(0)
+    };
+    drop(sender);
+    close_stdin_and_stdout(&null)?;
+    exit_status(first)?;
+    let mut raw = [0; 4];
+    Ok(ExitStatus::from_raw(status.read_exact(&mut raw).map_or(libc::SIGKILL, |()| i32::from_ne_bytes(raw))))
+}
+
+/// Starts the program, and returns how it has ended.
+fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &File) -> io::Result<ExitStatus> {
+    set_pdeathsig(Signal::SIGKILL)?;
+    set_child_subreaper(true)?;
+    let log = File::open(&sandbox.log).ok();
+    if let Some(folders) = &sandbox.folders {
+        folders.mount_as_root_folder()?;
+    }
+    let ForkResult::Parent { child: program } = fork()? else {
+        let Err(error) = become_program(sandbox, words, report);
+        eprintln!("{error}");
+        exit(1)
+    };
+    set_dumpable(false)?;
+    close_stdin_and_stdout(null)?;
+    // Without a sandbox the directory is on a file system of the host, which others may have filled.
+    let own_disk = sandbox.folders.as_ref().map(|_| sandbox.working_folder.as_path());
+    let status = sandbox.limits.watch(program, own_disk, log.as_ref())?.unwrap_or_else(|limit| {
+        SandboxReport::Exceeded(limit).write(report);
+        ExitStatus::from_raw(libc::SIGKILL)
+    });
+    if sandbox.folders.is_none() {
+        Linux.end_descendants(&Default::default());
+    }
+    Ok(status)
+}
+
+fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
+    confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
+    Err(Executable::find(words).exec(|command| {
+        for (name, value) in &sandbox.variables {
+            command.env(name, value).env_remove(escape_variable(name));
+        }
+        command
+    }))
+}
+
+/// Gives up all that the program must not have.
+fn confine(sandbox: &Sandbox) -> io::Result<()> {
+    SigSet::from(Signal::SIGTERM).thread_unblock()?;
+    std::env::set_current_dir(&sandbox.working_folder)?;
+    // An error is ignored: this only tells the kernel whom to kill first if the host has no memory left.
+    let _ = fs::write("/proc/self/oom_score_adj", "1000");
+    let set = |resource, max| setrlimit(resource, Rlimit { current: Some(max), maximum: Some(max) });
+    set(Resource::Core, 0)?;
+    if sandbox.folders.is_none() {
+        // Without a sandbox the directory is on a disk of the host.
+        set(Resource::Fsize, sandbox.limits.disk_bytes)?;
+        return keep_capabilities(SERVER_CAPABILITIES);
+    }
+    // The user nobody cannot do this any more if the kernel refuses it a user namespace.
+    limit_bounding_set(CapabilitySet::empty())?;
+    // The kernel counts processes for each user namespace. Without one, all sandboxes of root would share their count.
+    let is_counted_alone = !geteuid().is_root() || {
+        become_nobody().map_err(while_trying("run a program as user `nobody`"))?;
+        let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
+        if has_namespace {
+            // Without a map `seteuid` fails, which `make` calls for each command.
+            map_ids(NOBODY, NOBODY, NOBODY, NOBODY)?;
+        }
+        has_namespace
+    };
+    if is_counted_alone {
+        // The monitor ends the program at its limit, and names that. This one holds until the monitor has polled.
+        let max = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
+        set(Resource::Nproc, max.min(2 * sandbox.limits.processes))?;
+    }
+    keep_capabilities(CapabilitySet::empty())?;
+    restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
+    let filter = filter(sandbox).map_err(io::Error::other)?;
+    seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("install the syscall filter"))
+}
+
+fn become_nobody() -> io::Result<()> {
+    set_thread_groups(&[])?;
+    set_thread_gid(Gid::from_raw(NOBODY))?;
+    set_thread_uid(Uid::from_raw(NOBODY))?;
+    // A change of the user makes the files of this process in `/proc` those of root.
+    Ok(set_dumpable(true)?)
+}
+
+/// Returns the filter that refuses syscalls as an older kernel would: those by which a program could keep memory that
+/// no process of it has mapped, or reach the keys of the teacher's session.
+fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
+    let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget];
+    refused.extend([libc::SYS_keyctl, libc::SYS_add_key, libc::SYS_request_key]);
+    // In a user namespace of its own a program could mount a file system in memory without a limit.
+    refused.extend([libc::SYS_mount, libc::SYS_fsopen]);
+    if !sandbox.may_link {
+        refused.extend([libc::SYS_symlinkat, libc::SYS_mknodat]);
+        refused.extend([arch::SYS_symlink, arch::SYS_mknod].into_iter().filter(|number| arch::has_syscall(*number)));
+    }
+    // The filter of socket families refuses `io_uring` and the x32 numbers of all syscalls.
+    let rules: BTreeMap<_, _> = refused.into_iter().map(|call| (call, Vec::new())).collect();
+    let (refusal, architecture) = (SeccompAction::Errno(libc::ENOSYS as u32), std::env::consts::ARCH.try_into()?);
+    SeccompFilter::new(rules, SeccompAction::Allow, refusal, architecture)?.try_into()
+}
+
+/// Gives this process mounts of its own, so that it can [limit directories](limit_folder). It must have a single
+/// thread.
+///
+/// # Errors
+/// The kernel refuses.
+pub fn enter_own_mounts() -> io::Result<()> {
+    enter_new_namespaces(CloneFlags::CLONE_NEWNS)
+}
+
+/// Mounts a file system in memory over a directory, with room for so many bytes. The mount ends with the last process
+/// that has it.
+///
+/// # Errors
+/// The kernel refuses.
+pub fn limit_folder(folder: &Path, bytes: u64) -> io::Result<()> {
+    /// The least size that a file counts for. Empty files take memory too.
+    const FILE_BYTES: u64 = 2_048;
+    let options = std::ffi::CString::new(format!("size={bytes},nr_inodes={},mode=755", bytes / FILE_BYTES))?;
+    let mounted = mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, &*options);
+    mounted.map_err(while_trying("mount a tmpfs"))
+}

@@ -1,0 +1,195 @@
+//! Saves the user's files that a node has moved into its private directories or into `{data}`, before a fault or the
+//! end of the run changes or deletes them. Each file is saved once.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write as _};
+use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::SystemTime;
+
+use splitbrain_container::PRIVATE_DIRECTORIES;
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::run_directory::OwnerAccess;
+use splitbrain_os::fixed_modes;
+use splitbrain_os::platform::platform;
+use splitbrain_os::progress_line::print_over_progress;
+
+use crate::original_file::{Fingerprint, removed_data_directory};
+use crate::originals::{UserFiles, files_below};
+
+/// The file in the directory of all nodes that has the warnings about saved files, one per line.
+pub const SAVED_FILES: &str = "saved-files";
+
+/// The directories of a node that end with the run. Dropping this saves the files that were moved there.
+pub struct NodeDirectories {
+    node: NodeName,
+    /// The private directories, in the order of [`PRIVATE_DIRECTORIES`], if the node has a network.
+    private: Option<[OwnedFd; 3]>,
+    data: PathBuf,
+    /// When `data` was created, as found at the node's first start.
+    data_born: Option<SystemTime>,
+    /// The directory of all nodes.
+    nodes: PathBuf,
+    user_files: Rc<RefCell<UserFiles>>,
+    saved: RefCell<BTreeSet<FileIdentity>>,
+    has_had_moved_files: Cell<bool>,
+}
+
+/// A directory: its path for this process, and its name for the user.
+type Directory = (PathBuf, &'static str);
+
+/// A device and an inode number, with a fingerprint because the numbers are reused.
+type FileIdentity = (u64, u64, Option<Fingerprint>);
+
+fn identity_of(path: &Path, file: &Metadata) -> FileIdentity {
+    (file.dev(), file.ino(), Fingerprint::all_of(path, file).next())
+}
+
+impl NodeDirectories {
+    /// Takes the data directory of a node. `nodes` is the directory of all nodes.
+    pub fn new(node: NodeName, data: PathBuf, nodes: &Path, user_files: &Rc<RefCell<UserFiles>>) -> Self {
+        let data_born = data.metadata().ok().and_then(|status| platform().birth_time(&data, &status));
+        let (nodes, user_files) = (nodes.to_owned(), Rc::clone(user_files));
+        Self {
+            node,
+            private: None,
+            data,
+            data_born,
+            nodes,
+            user_files,
+            saved: RefCell::default(),
+            has_had_moved_files: Cell::new(false),
+        }
+    }
+
+    /// Returns the node's `/tmp`, which its next start gets again.
+    pub fn tmp(&self) -> Option<&OwnedFd> {
+        self.private.as_ref().map(|[tmp, ..]| tmp)
+    }
+
+    /// Takes the private directories of a node that has started. Only `/tmp` still has its earlier files.
+    pub fn replace(&mut self, private: [OwnedFd; 3]) {
+        self.save_moved_files(self.private_directories().skip(1));
+        self.private = Some(private);
+    }
+
+    /// Saves the moved files in `{data}`.
+    pub fn save_data(&self) {
+        self.save_moved_files(self.data_directories());
+    }
+
+    /// Saves the moved files in all directories.
+    pub fn save_all(&self) {
+        self.save_moved_files(self.private_directories().chain(self.data_directories()));
+    }
+
+    /// Returns whether a moved file has been found so far.
+    pub fn has_had_moved_files(&self) -> bool {
+        self.has_had_moved_files.get()
+    }
+
+    fn private_directories(&self) -> impl Iterator<Item = Directory> {
+        // They are not mounted in the namespace of this process. With the dot, the path is not that of a link.
+        let path_of = |directory: &OwnedFd| format!("/proc/self/fd/{}/.", directory.as_raw_fd()).into();
+        self.private.iter().flatten().map(path_of).zip(PRIVATE_DIRECTORIES)
+    }
+
+    fn data_directories(&self) -> [Directory; 2] {
+        [(self.data.clone(), "{data}"), (removed_data_directory(&self.nodes, self.node), "{data}.removed")]
+    }
+
+    fn save_moved_files(&self, directories: impl IntoIterator<Item = Directory>) {
+        let (mut user_files, mut saved) = (self.user_files.borrow_mut(), self.saved.borrow_mut());
+        user_files.add_removed(&self.nodes);
+        let (mut moved, mut access) = (Vec::new(), Vec::new());
+        for (root, name) in directories.into_iter().filter(|(root, _)| !root.is_symlink() && may_have_files(root)) {
+            access.push(OwnerAccess::to_directories(&root));
+            for (source, metadata) in files_below(&root, usize::MAX) {
+                if saved.contains(&identity_of(&source, &metadata))
+                    || !user_files.was_moved(&source, &metadata, self.data_born)
+                {
+                    continue;
+                }
+                let path = Path::new(name).join(source.strip_prefix(&root).expect("it was found there"));
+                moved.push(MovedFile { source, path, metadata });
+            }
+        }
+        let Some(example) = moved.iter().map(|file| &file.path).min() else { return };
+        self.has_had_moved_files.set(true);
+        let (node, count) = (self.node, counted(moved.len() as u64, "file"));
+        let outcome = match save(&moved) {
+            Ok(directory) => {
+                saved.extend(moved.iter().map(|file| identity_of(&file.source, &file.metadata)));
+                format!("saved in {}", directory.display())
+            }
+            Err(error) => format!("LOST, because saving failed: {error}"),
+        };
+        let warning =
+            format!("{node} moved {count} of yours into a temporary directory, for example {example:?}; {outcome}");
+        // This is printed at once, because the run may stop before it reports its gaps.
+        print_over_progress(&format!("warning: {warning}\n"));
+        // An error is ignored: the warning is on standard error too.
+        let file = fixed_modes::append(&self.nodes.join(SAVED_FILES));
+        let _ = file.and_then(|mut file| writeln!(file, "{warning}"));
+    }
+}
+
+impl Drop for NodeDirectories {
+    fn drop(&mut self) {
+        self.save_all();
+        // It depends on the host, so it must not stay in the record.
+        let _ = fs::remove_dir_all(removed_data_directory(&self.nodes, self.node));
+    }
+}
+
+/// Returns `false` if there is certainly no regular file below `root`. Most private directories have none, and this
+/// needs no status of any entry.
+fn may_have_files(root: &Path) -> bool {
+    let mut unread = vec![root.to_owned()];
+    while let Some(directory) = unread.pop() {
+        let Ok(entries) = fs::read_dir(directory) else { return true };
+        for entry in entries {
+            let Ok(entry) = entry else { return true };
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => unread.push(entry.path()),
+                Ok(kind) if !kind.is_file() => {}
+                _ => return true,
+            }
+        }
+    }
+    false
+}
+
+/// A user file in a directory of a node.
+struct MovedFile {
+    /// Its path for this process, and for the user.
+    source: PathBuf,
+    path: PathBuf,
+    metadata: Metadata,
+}
+
+/// Copies files into a new directory for temporary files, and returns that directory.
+fn save(files: &[MovedFile]) -> io::Result<PathBuf> {
+    let directory = tempfile::Builder::new().prefix("splitbrain-saved-").tempdir()?.keep();
+    // Other users must not gain access to a file by this copy.
+    fs::set_permissions(&directory, fs::Permissions::from_mode(0o700))?;
+    let copy = |file: &MovedFile| {
+        let target = directory.join(file.path.strip_prefix("/").unwrap_or(&file.path));
+        if let Some(parent) = target.parent() {
+            fs::create_dir_all(parent)?;
+        }
+        let _access = OwnerAccess::to_read(&file.source);
+        fs::copy(&file.source, &target)?;
+        File::open(target)?.set_modified(file.metadata.modified()?)
+    };
+    // One failure must not keep the other files from being saved.
+    let errors: Vec<_> = files.iter().filter_map(|file| copy(file).err()).collect();
+    match errors.first() {
+        Some(error) => Err(io::Error::other(format!("{error}; any others are in {}", directory.display()))),
+        None => Ok(directory),
+    }
+}

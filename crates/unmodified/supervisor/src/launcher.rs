@@ -1,0 +1,116 @@
+//! The launcher: a child of the supervisor that asks to be traced, restricts itself, and executes a command.
+//!
+//! A supervisor forks its first launcher. Then it has a second thread, and so must spawn its own executable
+//! (`master node traced PROFILE -- COMMAND`), which is slower.
+
+use std::convert::Infallible;
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::{env, fs, io};
+
+use nix::sys::ptrace;
+use nix::sys::signal::{SigSet, Signal, raise};
+use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
+use rustix::thread::CapabilitySet;
+use splitbrain_container::{
+    Executable, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, program_variable,
+    restrict_socket_families_of_tracee, unescape_variables,
+};
+use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
+use splitbrain_os::diagnostic_log;
+use splitbrain_sys::ForkResult;
+
+use crate::arch::set_inherited_traps;
+use crate::ids::Pid;
+use crate::machine::limits::Limits;
+use crate::seccomp::install_filter;
+use crate::syscalls::Profile;
+
+/// A cache that the first run wrote would change the addresses, and so the order of sets, in the second.
+const NO_BYTECODE_CACHE: (&str, &str) = ("PYTHONDONTWRITEBYTECODE", "1");
+/// With the one CPU that a node has, a stall would hold all goroutines.
+const GO_THREADS: (&str, &str) = ("GOMAXPROCS", "4");
+
+/// What a launcher starts. A program may signal its whole process group, so it gets one of its own.
+pub struct TracedCommand<'a> {
+    pub profile: Profile,
+    pub argv: &'a [String],
+    pub streams: [OwnedFd; 3],
+    pub directory: Option<PathBuf>,
+}
+
+impl TracedCommand<'_> {
+    pub fn spawn(self) -> io::Result<Pid> {
+        let mut command = node_command("/proc/self/exe", 0);
+        command.arg("traced").arg(serde_json::to_string(&self.profile)?).arg("--").args(self.argv);
+        if let Some(directory) = &self.directory {
+            command.current_dir(directory);
+        }
+        let [stdin, stdout, stderr] = self.streams;
+        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
+        Ok(Pid::from_raw(command.spawn()?.id().cast_signed()))
+    }
+
+    /// Fails unless this process has one thread.
+    pub fn fork(self) -> io::Result<Pid> {
+        if let Some(directory) = &self.directory {
+            // The child could not report that it cannot enter this.
+            fs::metadata(directory.join("."))?;
+        }
+        if let ForkResult::Parent { child } = splitbrain_sys::fork()? {
+            return Ok(child);
+        }
+        let Err(error) = self.exec();
+        eprintln!("{error}");
+        std::process::exit(1)
+    }
+
+    fn exec(&self) -> io::Result<Infallible> {
+        setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
+        let [stdin, stdout, stderr] = &self.streams;
+        dup2_stdin(stdin)?;
+        dup2_stdout(stdout)?;
+        dup2_stderr(stderr)?;
+        if let Some(directory) = &self.directory {
+            env::set_current_dir(directory)?;
+        }
+        exec_traced(self.profile, self.argv)
+    }
+}
+
+/// Lets the parent trace this process, and executes `argv`. Returns only on failure.
+///
+/// # Errors
+/// The kernel refuses, or the program cannot be started.
+pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
+    let executable = Executable { words: argv, is_foreign: profile.is_foreign };
+    become_tracee(profile)?;
+    Err(executable.exec(|command| {
+        unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));
+        // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
+        command.env_remove("PYTHONHASHSEED");
+        let defaults =
+            [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES).chain(profile.has_stalls.then_some(GO_THREADS));
+        command.envs(defaults.filter(|(variable, _)| program_variable(variable).is_none()))
+    }))
+}
+
+fn become_tracee(profile: Profile) -> io::Result<()> {
+    ptrace::traceme()?;
+    // The supervisor sets its ptrace options during this stop.
+    raise(Signal::SIGSTOP)?;
+    // Nothing of the shell that has started the master may reach the program.
+    splitbrain_sys::close_other_fds_on_exec()?;
+    splitbrain_sys::reset_signal_actions();
+    SigSet::empty().thread_set_mask()?;
+    // The resident pages decide how `spin/` compares memory. This fails only on a kernel without huge pages.
+    let _ = nix::sys::prctl::set_thp_disable(true);
+    Limits::default().apply_to_this_process()?;
+    keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
+    if profile.has_network {
+        restrict_socket_families_of_tracee()?;
+    }
+    set_inherited_traps()?;
+    install_filter(profile)
+}

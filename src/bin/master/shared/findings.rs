@@ -1,0 +1,100 @@
+//! Prints the findings of `master explore`.
+
+use std::path::Path;
+
+use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict, counted, shell_word};
+use splitbrain_explore::{ReportedSchedule, SearchReport};
+
+use crate::arguments::{ReportFormat, WarningOptions};
+use crate::shared::common::{conclude, print, prose};
+
+/// Prints the result of a search.
+pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, ToolError> {
+    match format {
+        ReportFormat::Human => print(text_of(report)),
+        ReportFormat::Json => print(serde_json::to_string(report).expect("texts and numbers") + "\n"),
+    }
+}
+
+/// Returns the final verdict of a search.
+pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
+    conclude(report.verdict(), report.gaps.iter().map(|it| &it.gap), options)
+}
+
+fn text_of(report: &SearchReport) -> String {
+    let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found);
+    let mut text: String = report.found.iter().map(with_seed).collect();
+    if report.broken_without_faults && !report.found.is_empty() {
+        text += &prose("failed: the script fails without any fault, so nothing was searched; fix this first\n");
+    }
+    if !report.found_later.is_empty() {
+        text.push_str("Shards that kept searching found more failures:\n\n");
+        text.extend(report.found_later.iter().map(with_seed));
+    }
+    text + &verdict_in_words(report) + &statistics(report)
+}
+
+/// Returns the verdict, unless findings are the verdict, and what qualifies it.
+fn verdict_in_words(report: &SearchReport) -> String {
+    let mut text = String::new();
+    if report.verdict() == Verdict::Passed {
+        text += &format!("no failure found in {}\n", counted(report.schedules, "schedule"));
+    }
+    if let Some(reason) = report.undecided {
+        text += &prose(&format!("undecided: {reason}\n"));
+    }
+    text.extend(report.early_shards().map(|shard| shard + "\n"));
+    for gap in &report.gaps {
+        text += &prose(&format!("{gap}\n"));
+    }
+    if let Some(grounds) = report.grounds() {
+        text += &format!("evidence: {grounds}\n");
+    }
+    text
+}
+
+fn statistics(report: &SearchReport) -> String {
+    let SearchReport { schedules, states, digest, .. } = report;
+    let tally =
+        report.tried.as_ref().filter(|_| *schedules > 0).map(|tally| format!("\n{tally}\n")).unwrap_or_default();
+    let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
+    let of_all = if is_early { format!(" of {}", report.seeds()) } else { String::new() };
+    let found = report.found.len() + report.found_later.len();
+    format!("{tally}schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {digest}\n")
+}
+
+/// Returns what is wrong behind `label`, the script that shows it, and the commands that repeat it.
+pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
+    let ReportedSchedule { text, script, repeated, saved, plant, .. } = found;
+    let repeated =
+        repeated.map(|count| format!("The script failed in {count}; results vary because it runs in real time.\n"));
+    let repeated = repeated.unwrap_or_default();
+    let hint = if found.kills_program {
+        "The script kills servers. If the program does not persist its state, use `--faults network`.\n"
+    } else {
+        ""
+    };
+    let body = |text: &str| {
+        format!("{}\n\n{script}\n{}", prose(&format!("{label}{text}")), prose(&format!("{repeated}{hint}")))
+    };
+    let Some(path) = saved else { return body(text) };
+    let show = ShellCommand::new("master show").optional("--plant", *plant).path(path);
+    // `master` runs the correct servers, which pass the script of a planted bug.
+    let repeat = format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
+    let repeat = if plant.is_none() { repeat.as_str() } else { "" };
+    let debug = format!("debug: {}\n", ShellCommand::new("master debug").path(path));
+    let debug = if found.is_debuggable { debug.as_str() } else { "" };
+    // The evidence of an impossible answer names the command that shows what led to it.
+    let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
+    format!("{}saved: {}\n{repeat}{debug}show: {show}\n\n", body(&text), shell_word(path))
+}
+
+/// Returns an error if the directory for found scripts is a file.
+pub fn check_out(path: &Path) -> Result<(), ToolError> {
+    if path.is_dir() || !path.exists() {
+        return Ok(());
+    }
+    let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", path.display());
+    Err(ToolError::Invalid(text))
+}

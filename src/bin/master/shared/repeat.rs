@@ -1,0 +1,155 @@
+//! Writes the command line that repeats a run. `master` prints it on standard error after a run that did not pass.
+//!
+//! A script from a pipe cannot be read again, so the command line has a placeholder for it.
+
+use std::path::{Path, PathBuf};
+
+use splitbrain_commands::Script;
+use splitbrain_core::base::{ShellCommand, Span, limits};
+use splitbrain_os::platform::platform;
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
+use splitbrain_record::SCRIPT;
+use splitbrain_script::Assignment;
+
+use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
+
+/// Returns the command line that repeats this run.
+pub fn repeat_line(arguments: &RunArguments) -> String {
+    // The directory contains the record of this run, so the next one has to replace it.
+    run_line(arguments, |command| match &arguments.out {
+        Some(folder) => command.option("--out", folder).literal("--force"),
+        None => command,
+    })
+}
+
+/// Returns the command line that repeats this run with a complete record. The user replaces `DIR` by the name of a
+/// directory.
+pub fn record_line(arguments: &RunArguments) -> String {
+    run_line(arguments, |command| command.literal("--out DIR"))
+}
+
+/// Returns the command line that repeats this run; `with_out` adds the options for its record. All fields are named here, so
+/// that a new option cannot be forgotten.
+fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> ShellCommand) -> String {
+    let RunArguments {
+        script,
+        seed,
+        protocol,
+        parameters,
+        transcript,
+        trace_hash,
+        in_process,
+        time,
+        out: _,
+        force: _,
+        fail_fast,
+        strict,
+        snapshots,
+        accept,
+        no_earlier_rules,
+        pcap: _,
+        connections,
+        for_test: _,
+        packets: _,
+        format,
+        limits,
+        warnings,
+    } = arguments;
+    let time_name = TIME_MODES.iter().find(|(_, mode)| mode == time && *mode != TimeMode::Auto).map(|(name, _)| name);
+    let command = ShellCommand::new("master")
+        .optional("--seed", seed.as_ref())
+        .optional("--protocol", protocol.as_ref())
+        .arguments(Assignment::options(&parameters.set))
+        .flag("--transcript", *transcript)
+        .flag("--trace-hash", *trace_hash)
+        .flag("--in-process", *in_process)
+        .optional("--time", time_name)
+        .flag("--fail-fast", *fail_fast)
+        .flag("--strict", *strict)
+        .flag("--deny-warnings", warnings.deny_warnings);
+    let command = snapshots
+        .iter()
+        .fold(with_out(command), |command, folder| command.option("--snapshots", folder))
+        .flag("--accept", *accept)
+        .flag("--no-earlier-rules", *no_earlier_rules)
+        .flag("--connections", *connections)
+        .optional("--format", format.as_ref());
+    with_script(command, limits, script.as_deref())
+}
+
+/// Returns the command line that debugs this run, at its failure or else `at` a time. A script that was not named as a
+/// file is taken from `record`.
+pub fn debug_line(
+    arguments: &RunArguments,
+    script: &Script,
+    record: Option<&Path>,
+    at: Option<Span>,
+) -> Option<String> {
+    // `master debug` lacks this option, and would make another run.
+    if arguments.protocol.is_some() {
+        return None;
+    }
+    let file = arguments.script.as_deref().filter(|path| *path != Path::new("-") && path.is_file());
+    let path = match file {
+        Some(path) => path.to_owned(),
+        None => record?.join(SCRIPT),
+    };
+    let mut command = ShellCommand::new("master debug")
+        .path(&path)
+        .optional("--at", at.as_ref())
+        .optional("--seed", arguments.seed.as_ref());
+    // A record has an expanded script as plain lines.
+    if file.is_some() || !script.is_expanded {
+        command = command
+            .arguments(Assignment::options(&arguments.parameters.set))
+            .optional("--format", arguments.format.as_ref());
+    }
+    Some(command.arguments(limit_options(&WallLimits { step: arguments.limits.step, run: None })).to_string())
+}
+
+/// Returns the command line that runs the script of a comparison under one protocol.
+pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> String {
+    let CompareArguments { script, protocols: _, seed, parameters, in_process, format: _, limits, warnings } =
+        arguments;
+    let command = ShellCommand::new("master")
+        .optional("--seed", seed.as_ref())
+        .option("--protocol", protocol.name)
+        .arguments(Assignment::options(&parameters.set))
+        .flag("--in-process", *in_process)
+        .flag("--deny-warnings", warnings.deny_warnings);
+    with_script(command, limits, script.as_deref())
+}
+
+/// Returns the arguments for limits that differ from the defaults.
+pub fn limit_options(WallLimits { step, run }: &WallLimits) -> impl Iterator<Item = String> {
+    let step = Some(*step).filter(|seconds| *seconds != limits::STEP_WALL_SECONDS);
+    let given = [("--step-limit", step), ("--wall-limit", *run)].into_iter();
+    given.filter_map(|(name, seconds)| Some([name.to_owned(), seconds?.to_string()])).flatten()
+}
+
+/// Completes a command line with the limits and the script.
+fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>) -> String {
+    let command = command.arguments(limit_options(limits));
+    let command = match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
+        (Some(path), _) => command.script(path),
+        (None, Some(path)) => command.input(path),
+        (None, None) => command.literal("< SCRIPT (to rerun, first save the piped script as the file SCRIPT)"),
+    };
+    command.to_string()
+}
+
+/// Returns whether the script is in a file, so that the run can be repeated.
+pub fn can_be_read_again(script: Option<&Path>) -> bool {
+    match script.filter(|path| *path != Path::new("-")) {
+        Some(path) => path.is_file(),
+        None => script_behind_standard_input().is_some(),
+    }
+}
+
+/// Returns the path of the file that is standard input, if it is one, relative to the working directory.
+pub fn script_behind_standard_input() -> Option<PathBuf> {
+    let path = platform().path_of_stdin().filter(|path| path.is_file())?;
+    let here = std::env::current_dir().ok()?;
+    Some(path.strip_prefix(here).map(Path::to_path_buf).unwrap_or(path))
+}

@@ -1,0 +1,129 @@
+//! Prints the progress of a search on standard error: on a terminal as one line that is overwritten, and
+//! elsewhere as a line from time to time.
+
+use std::io::{self, IsTerminal as _};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use splitbrain_console::{erase_progress, show_progress};
+use splitbrain_core::base::counted;
+use splitbrain_explore::{CampaignEvent, Counterexample, summary_of};
+
+use crate::shared::common::tell;
+
+/// The intervals between two updates: on a terminal, and elsewhere.
+const INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+
+/// Prints progress at intervals. Dropping it removes the line from the terminal.
+pub struct ProgressLine {
+    begun: Instant,
+    is_terminal: bool,
+    /// The time of the last update, since the beginning.
+    last: Mutex<Duration>,
+}
+
+impl ProgressLine {
+    /// Starts the first interval.
+    pub fn begin() -> Self {
+        Self { begun: Instant::now(), is_terminal: io::stderr().is_terminal(), last: Mutex::default() }
+    }
+
+    /// Returns the time since the beginning.
+    pub fn elapsed(&self) -> Duration {
+        self.begun.elapsed()
+    }
+
+    /// Prints the progress if the next update is due. `parts` gets the time since the beginning, and returns the most
+    /// important part first.
+    pub fn update(&self, parts: impl FnOnce(Duration) -> Vec<String>) {
+        let mut last = self.last.lock().expect("no thread panics with it");
+        let now = self.begun.elapsed();
+        let interval = if self.is_terminal { INTERVALS.0 } else { INTERVALS.1 };
+        if now - *last < interval {
+            return;
+        }
+        *last = now;
+        if self.is_terminal { show_progress(&parts(now)) } else { tell(parts(now).join(", ")) }
+    }
+}
+
+impl Drop for ProgressLine {
+    fn drop(&mut self) {
+        erase_progress();
+    }
+}
+
+/// The progress of a search of random schedules.
+pub struct SearchProgress {
+    line: ProgressLine,
+    /// The number of schedules.
+    seeds: u64,
+    /// The time limit of the search.
+    limit: Option<Duration>,
+    counts: Mutex<Counts>,
+}
+
+#[derive(Default)]
+struct Counts {
+    schedules: u64,
+    found: u64,
+    states: u64,
+    /// The number of shorter scripts that were tried.
+    attempts: u64,
+}
+
+impl SearchProgress {
+    /// Starts the progress of a search with this number of schedules.
+    pub fn begin(seeds: u64, limit: Option<u64>) -> Self {
+        Self { line: ProgressLine::begin(), seeds, limit: limit.map(Duration::from_secs), counts: Mutex::default() }
+    }
+
+    /// Counts an event of the search, or prints it.
+    pub fn show(&self, event: CampaignEvent<'_>) {
+        let mut counts = self.counts.lock().expect("no thread panics with it");
+        match event {
+            CampaignEvent::Tried(outcome, states) => {
+                counts.schedules += 1;
+                counts.found += u64::from(outcome.failure.is_some());
+                counts.states = states;
+            }
+            CampaignEvent::Attempt => counts.attempts += 1,
+            CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
+                return tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
+            }
+            CampaignEvent::Warning(text) => return tell(format_args!("warning: {text}")),
+        }
+        self.line.update(|now| self.parts(&counts, now));
+    }
+
+    fn parts(&self, counts: &Counts, now: Duration) -> Vec<String> {
+        let Counts { schedules, found, states, attempts } = counts;
+        let rate = *schedules as f64 / now.as_secs_f64();
+        // Without a finished schedule the rate is 0, and the conversion of the quotient fails.
+        let for_rest = Duration::try_from_secs_f64((self.seeds - schedules) as f64 / rate).ok();
+        let until_limit = self.limit.map(|limit| limit.saturating_sub(now));
+        let left = for_rest
+            .into_iter()
+            .chain(until_limit)
+            .min()
+            // The time of shrinking would count as that of schedules.
+            .filter(|left| !left.is_zero() && *attempts == 0)
+            .map(|left| format!("about {} left", in_words(left)));
+        let shrinking =
+            if *attempts > 0 { format!(" (shrinking: {})", counted(*attempts, "run")) } else { String::new() };
+        let first = [format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shrinking}")];
+        let speed = if rate > 0.0 && rate < 1.0 { format!("{:.0}/min", 60.0 * rate) } else { format!("{rate:.0}/s") };
+        first.into_iter().chain(left).chain([speed, format!("states: {states}")]).collect()
+    }
+}
+
+/// Writes a duration in its greatest unit of which there are at least two.
+pub fn in_words(time: Duration) -> String {
+    let seconds = time.as_secs();
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        7_200..172_800 => format!("{} h", seconds / 3_600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}

@@ -1,0 +1,119 @@
+//! `master compare`: runs one script under several protocols, and prints their metrics side by side.
+
+use splitbrain_commands::{
+    Comparison, ProtocolResult, RunOptions, Script, Statistics, check, check_comparable, parse_checked,
+    protocols_to_compare, run_script,
+};
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{SystemError, ToolError, Verdict};
+use splitbrain_core::trace::{Memory, Sink};
+use splitbrain_orchestrator::Interruption;
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
+use splitbrain_script::{DiagnosticReport, Source};
+
+use crate::arguments::{CompareArguments, ReportFormat};
+use crate::shared::common::{
+    Extent, conclude, listen, print, processes, read_source, scratch_directory, spawner, tell,
+};
+use crate::shared::notes::note_first_values;
+use crate::shared::repeat::repeat_under_line;
+
+/// Compares protocols. Before the first run it checks that the script can run under each of them.
+pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
+    let names = &arguments.protocols;
+    if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
+        return Err(ToolError::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
+    }
+    let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters.set)?;
+    let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
+    let protocols = match names.as_slice() {
+        [] => protocols_to_compare(&script.statements),
+        names => names.iter().filter_map(|name| Protocol::named(name)).collect(),
+    };
+    refuse_impossible(&source, &script, &protocols)?;
+    note_first_values(&source);
+    let comparison = run_under(arguments, &script, &protocols)?;
+    let verdict = comparison.verdict();
+    if verdict != Verdict::Interrupted {
+        print(match arguments.format {
+            ReportFormat::Human => comparison.table(),
+            ReportFormat::Json => format!("{}\n", comparison.object()),
+        })?;
+    }
+    Ok(verdict)
+}
+
+/// Refuses a script that cannot run under one of these protocols, and names those under which it can.
+fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Protocol]) -> Result<(), ToolError> {
+    let (mut possible, mut texts) = (Vec::new(), Vec::new());
+    for protocol in protocols {
+        match check(&script.statements, Some(protocol)) {
+            errors if errors.is_empty() => possible.push(protocol.name),
+            errors => {
+                texts.push(format!("under {}:\n{}", protocol.name, DiagnosticReport::gather(source, errors)));
+            }
+        }
+    }
+    if texts.is_empty() {
+        return Ok(());
+    }
+    if !possible.is_empty() {
+        let possible = possible.join(",");
+        texts.push(format!("help: this script can be run with `--protocols {possible}`"));
+    }
+    Err(ToolError::Invalid(texts.join("\n")))
+}
+
+/// Runs the script under one protocol after the other, until a signal interrupts it.
+fn run_under(
+    arguments: &CompareArguments,
+    script: &Script,
+    protocols: &[&'static Protocol],
+) -> Result<Comparison, SystemError> {
+    let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
+    // The signal handlers come before the first temporary directory, so that a signal does not leave one behind.
+    let interruption = listen()?;
+    let mut comparison = Comparison::default();
+    for protocol in protocols {
+        let result = run_once(arguments, script, protocol, &interruption)?;
+        comparison.results.push(result);
+        if interruption.happened() {
+            break;
+        }
+    }
+    Ok(comparison)
+}
+
+/// Runs the script once, and prints what it reports together with the name of the protocol.
+fn run_once(
+    arguments: &CompareArguments,
+    script: &Script,
+    protocol: &'static Protocol,
+    interruption: &Interruption,
+) -> Result<ProtocolResult, SystemError> {
+    let (nodes, _removal) = scratch_directory(interruption)?;
+    let nodes = nodes.path().join("nodes");
+    let (statistics, stderr) = (Statistics::default(), Memory::default());
+    let spawner =
+        spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(TimeMode::Auto));
+    let options = RunOptions {
+        seed: arguments.seed,
+        protocol: Some(protocol),
+        err: Sink::new("memory", stderr.clone()),
+        ..RunOptions::silent(spawner, interruption)
+    };
+    let limit = arguments.limits.limit(interruption)?;
+    let outcome = run_script(script, options, vec![Box::new(statistics.clone())]);
+    drop(limit);
+    let stderr = stderr.text();
+    // Warnings and failures were collected in memory, so that they follow the name of the protocol.
+    if !stderr.is_empty() {
+        tell(format_args!("under {}:\n{}", protocol.name, stderr.trim_end()));
+    }
+    let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
+    if !matches!(verdict, Verdict::Passed | Verdict::Interrupted) {
+        tell(format_args!("repeat: {}", repeat_under_line(arguments, protocol)));
+    }
+    Ok(ProtocolResult { protocol, verdict, gaps: outcome.gaps, figures: statistics.figures() })
+}

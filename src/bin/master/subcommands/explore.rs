@@ -1,0 +1,178 @@
+//! `master explore`: searches for schedules of faults under which servers break a promise, and saves the shortest
+//! script that shows it.
+
+mod merge;
+pub mod scope;
+
+use std::path::Path;
+
+use splitbrain_commands::{Script, check, parse_checked};
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{Shard, ShellCommand, ToolError, Verdict, limits};
+use splitbrain_explore::{
+    Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSubject, SearchedPart, SeedRange,
+};
+use splitbrain_process::{WallLimit, listen_for_signals};
+use splitbrain_script::Assignment;
+
+use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
+use crate::shared::common::{Extent, announce, processes, read_source, run_statement, scratch_directory, tell};
+use crate::shared::findings::{check_out, print_report, verdict_of};
+use crate::shared::notes::note_first_values;
+use crate::shared::search_progress::SearchProgress;
+use crate::subcommands::explore::merge::merge_results;
+
+/// Searches for schedules that fail, shrinks and saves them; or merges the results of several machines.
+pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
+    if let Some(ExploreCommand::Merge(arguments)) = &arguments.command {
+        return merge_results(arguments);
+    }
+    check_out(&arguments.out)?;
+    let has_program = arguments.run.is_some() || arguments.script.is_some();
+    let orphans = if has_program { Some(Orphans::adopt()?) } else { None };
+    let interruption = listen_for_signals()?;
+    // Schedules in memory never wait, and would pay for the notices in each command.
+    if has_program {
+        announce(interruption.waits())?;
+    }
+    let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
+    let (directory, removal) = scratch_directory(&interruption)?;
+    let script = arguments.script.as_deref().map(|path| read_script(path, &arguments.set)).transpose()?;
+    let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::Invalid)?;
+    warn_of_useless(arguments, &subject);
+    let part = searched_part(arguments, &subject, script.as_ref());
+    let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit);
+    let limits = WallLimits { step: arguments.step_limit, run: None };
+    let result = Campaign {
+        subject: &subject,
+        part,
+        jobs: arguments.jobs(),
+        out: &arguments.out,
+        directory: directory.path(),
+        processes: &|nodes| match subject {
+            SearchSubject::Protocol(_) => processes(nodes, &WallLimits::default(), &interruption),
+            SearchSubject::Program(_) => processes(nodes, &limits, &interruption).with_time(arguments.time),
+        },
+        interruption: &interruption,
+        notify: &|event| progress.show(event),
+    }
+    .run();
+    drop((progress, removal, orphans));
+    let (report, can_lose_power) = result?;
+    print_report(&report, arguments.format)?;
+    if let (SearchSubject::Program(search), Verdict::Passed) = (&subject, report.verdict()) {
+        for notice in [search.liveness_notice(), search.schedule.untried_notice(can_lose_power)].into_iter().flatten() {
+            tell(format_args!("notice: {notice}"));
+        }
+    }
+    let has_ended_early = interruption.early_end().is_some() && !report.broken_without_faults;
+    if has_ended_early && report.schedules == 0 && !interruption.happened() {
+        tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
+    } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
+        let (next, last) = (report.first + report.schedules, report.last);
+        tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
+    }
+    Ok(match verdict_of(&report, arguments.warnings) {
+        Verdict::Passed | Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
+        verdict => verdict,
+    })
+}
+
+/// Warns of options without an effect, and of a script that judges nothing.
+fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
+    if arguments.guided {
+        tell("notice: --guided has no effect and can be omitted");
+    }
+    let options_of_run = [
+        ("--servers", arguments.servers.is_some()),
+        ("--workload", arguments.workload.is_some()),
+        ("--gateway", arguments.gateway.is_some()),
+    ];
+    for (option, _) in options_of_run.iter().filter(|(_, is_given)| *is_given && arguments.script.is_some()) {
+        tell(format_args!("warning: {option} has no effect with --script: the script starts and tests the servers"));
+    }
+    match subject {
+        SearchSubject::Protocol(_) if arguments.faults_value().is_some() => {
+            tell("notice: --faults has an effect only with --run or --script");
+        }
+        SearchSubject::Program(search) if !search.schedule.has_check() => {
+            let remedy = if search.schedule.has_periods() {
+                "add `expect` or `exec` after the fault period (a search compares no snapshots)"
+            } else {
+                "put `nemesis for 10s` or a `workload` before the checks, or else the faults follow the last line"
+            };
+            tell(format_args!(
+                "warning: the script checks nothing after the faults, so only unexpected exits and failed assertions \
+                 can be found; {remedy}"
+            ));
+        }
+        SearchSubject::Protocol(_) | SearchSubject::Program(_) => {}
+    }
+}
+
+fn read_script(path: &Path, assignments: &[Assignment]) -> Result<Script, ToolError> {
+    let (source, _) = read_source(Some(path), None, Extent::Whole, assignments)?;
+    let script = parse_checked(&source, |statements| check(statements, None))?;
+    note_first_values(&source);
+    Ok(script)
+}
+
+fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, String> {
+    let kinds = FaultKinds::of(&arguments.faults);
+    let liveness = Liveness {
+        limit: arguments.recovery_limit,
+        of_majority: arguments.majority_serves,
+        restarts_after_full_disk: arguments.restart_after_full_disk,
+    };
+    let subject = |schedule| {
+        let search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
+        Ok(SearchSubject::Program(Box::new(search)))
+    };
+    if let Some(script) = script {
+        return ProgramSchedule::of_script(script, kinds).and_then(subject);
+    }
+    let Some(run) = &arguments.run else { return Ok(SearchSubject::Protocol(arguments.built_in_servers())) };
+    let gateway = arguments.gateway.as_ref().map(|name| format!(" gateway={name}"));
+    let line = run_statement(run) + gateway.as_deref().unwrap_or_default();
+    let (servers, workload) = arguments.servers_and_workload();
+    ProgramSchedule::of_program(&line, servers as u32, workload, kinds).and_then(subject)
+}
+
+fn searched_part(arguments: &ExploreArguments, subject: &SearchSubject, script: Option<&Script>) -> SearchedPart {
+    SearchedPart {
+        search: search_line(arguments, subject),
+        script_digest: script.map(SearchedPart::digest_of),
+        seeds: SeedRange { shard: arguments.shard.unwrap_or(Shard::WHOLE), ..arguments.seeds },
+        findings: arguments.findings.get(),
+    }
+}
+
+/// Returns the command line that repeats the search on one machine.
+fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String {
+    let ExploreArguments { gateway, seeds, findings, .. } = arguments;
+    let (servers, workload) = arguments.servers_and_workload();
+    let explore = ShellCommand::new("master explore");
+    let explore = match (subject, &arguments.script, &arguments.run) {
+        (SearchSubject::Protocol(servers), ..) => match servers.bug {
+            Some(bug) => explore.option("--plant", bug.name),
+            None => explore.option("--protocol", servers.protocol.name),
+        },
+        (_, Some(script), _) => explore.option("--script", script).arguments(Assignment::options(&arguments.set)),
+        (_, None, run) => explore
+            .optional("--run", run.as_ref())
+            .optional("--gateway", gateway.as_ref())
+            .option("--servers", servers.to_string())
+            .option("--workload", workload),
+    };
+    let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
+    explore
+        .optional("--faults", arguments.faults_value())
+        .optional("--recovery-limit", arguments.recovery_limit.map(|it| it.to_string()))
+        .flag("--majority-serves", arguments.majority_serves)
+        .flag("--restart-after-full-disk", arguments.restart_after_full_disk)
+        .optional("--shrink-limit", arguments.shrink_limit.map(|it| it.to_string()))
+        .optional("--step-limit", step_limit.map(|it| it.to_string()))
+        .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
+        .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))
+        .to_string()
+}

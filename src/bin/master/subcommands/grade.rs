@@ -1,0 +1,122 @@
+//! `master grade`: gives points to the submissions of a course.
+
+use std::path::{Path, PathBuf};
+
+use splitbrain_console::erase_progress;
+use splitbrain_container::{Orphans, ResourceLimits};
+use splitbrain_core::base::{ToolError, Verdict, counted};
+use splitbrain_grade::{BoxRules, Course, GradingEvent, read_scripts, summary_line};
+use splitbrain_os::workers;
+use splitbrain_process::listen_for_signals;
+
+use crate::arguments::GradeArguments;
+use crate::shared::common::{conclude, print_for_reader, prose, tell};
+use crate::shared::search_progress::ProgressLine;
+
+/// The most seeds of one script.
+const MAX_SEEDS: u64 = 1_000;
+
+/// Grades submissions, and prints a line for each. Points that are lost are no failure of this command.
+pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
+    let course = course(arguments)?;
+    let _orphans = Orphans::adopt()?;
+    let interruption = listen_for_signals()?;
+    let name_of = |folder: &PathBuf| folder.file_name().map_or(0, |name| name.to_string_lossy().chars().count());
+    let name_width = course.submissions.iter().map(name_of).max().unwrap_or_default();
+    let all = (course.submissions.len() * course.scripts.len() * course.seeds.len()) as u64;
+    let (progress, mut done, mut resumed, mut printed) = (ProgressLine::begin(), 0, 0, Ok(()));
+    let book = splitbrain_grade::grade(&course, &interruption, &mut |event| match event {
+        GradingEvent::Run { is_resumed } => {
+            (done, resumed) = (done + 1, resumed + u64::from(is_resumed));
+            progress.update(|elapsed| {
+                let left = (elapsed.as_secs() * (all - done)).checked_div(done - resumed).map(time_left);
+                [format!("{done} of {}", counted(all, "run"))].into_iter().chain(left).collect()
+            });
+        }
+        GradingEvent::Submission(marks) if printed.is_ok() => {
+            erase_progress();
+            printed = print_for_reader(prose(&summary_line(marks, name_width)) + "\n");
+        }
+        GradingEvent::Submission(_) => {}
+        GradingEvent::LeftOut(names) => {
+            erase_progress();
+            tell(format_args!(
+                "warning: the course reports now omit {} graded earlier, such as {}; list all submissions to include \
+                 them (unchanged ones are not graded again)",
+                counted(names.len() as u64, "submission"),
+                names[0]
+            ));
+        }
+    })?;
+    drop(progress);
+    let Some(book) = book else {
+        tell(format_args!("interrupted after {done} of {}; use --resume to continue", counted(all, "run")));
+        return Ok(Verdict::Interrupted);
+    };
+    tell(book.basis_line());
+    tell(format_args!("written: {}", arguments.out.join("index.html").display()));
+    let using_services = book.submissions.iter().filter(|marks| marks.has_used_service()).count() as u64;
+    if using_services > 0 {
+        tell(format_args!(
+            "warning: {} used a built-in service that implements what a script tests; `services none` in the script \
+             makes such runs fail",
+            counted(using_services, "submission")
+        ));
+    }
+    for line in book.gap_lines() {
+        tell(line);
+    }
+    let ungraded = book.submissions.iter().filter(|marks| marks.earned().is_none()).count() as u64;
+    if ungraded > 0 {
+        tell(format_args!("error: could not grade {}; use --resume to retry", counted(ungraded, "submission")));
+    }
+    printed?;
+    let verdict = if ungraded > 0 { Verdict::Environment } else { Verdict::Passed };
+    // An undecided run earns no points, and lost points do not fail this command by default.
+    Ok(if arguments.warnings.deny_warnings { conclude(verdict, book.gaps(), arguments.warnings) } else { verdict })
+}
+
+fn time_left(seconds: u64) -> String {
+    if seconds < 90 {
+        format!("about {} s left", seconds.max(1))
+    } else {
+        format!("about {} min left", seconds.div_ceil(60))
+    }
+}
+
+fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
+    let GradeArguments { scripts, snapshots, program, .. } = arguments;
+    let (first, last) = arguments.seeds;
+    if last - first >= MAX_SEEDS {
+        return Err(ToolError::usage(format!("--seeds: too many seeds; the maximum is {MAX_SEEDS}")));
+    }
+    let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
+    let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
+    let hidden = goldens.iter().cloned().chain([existing("--scripts", scripts)?]).collect();
+    let limits = ResourceLimits {
+        processor_seconds: arguments.cpu_limit,
+        memory_bytes: arguments.memory_limit << 20,
+        processes: arguments.process_limit,
+        output_bytes: arguments.output_limit << 20,
+        disk_bytes: arguments.disk_limit << 20,
+        wall_seconds: None,
+    };
+    Ok(Course {
+        submissions: arguments.submissions.clone(),
+        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref())?,
+        seeds: (first..=last).collect(),
+        build: arguments.build.clone(),
+        rules: BoxRules { is_on: arguments.sandbox.into(), limits, shared, hidden },
+        results: arguments.out.clone(),
+        resume: arguments.resume,
+        jobs: workers::count(arguments.jobs),
+    })
+}
+
+/// Returns the path of an option's directory without links.
+fn existing(option: &str, folder: &Path) -> Result<PathBuf, ToolError> {
+    let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
+    found.ok_or_else(|| {
+        ToolError::usage(format!("{option}: expected an existing directory other than /, found {}", folder.display()))
+    })
+}

@@ -1,0 +1,100 @@
+//! `master init`: writes a first test with its golden files, and a workflow for GitHub Actions.
+//!
+//! No existing file is changed, and no file is written if an argument is refused. The golden files are embedded, so
+//! nothing runs.
+
+mod install_source;
+mod workflow;
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
+use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
+use splitbrain_os::whole_file::make_folder_of;
+
+use crate::shared::common::{print, print_for_reader};
+use install_source::InstallSource;
+use workflow::Workflow;
+
+const SCRIPT: &str = "failover.yaml";
+
+const COMMANDS: &str = "  master test                   # run the tests
+  master test --review          # review and accept changes
+  master fmt --check scripts    # check the layout of the scripts
+";
+
+/// Writes the files that are missing in `directory`, or else in the working directory. `url` and `revision` say from
+/// where the workflow installs splitbrain.
+pub fn init(directory: Option<&Path>, url: Option<String>, revision: Option<String>) -> Result<Verdict, ToolError> {
+    let source = InstallSource::new(url, revision)?;
+    let project = directory.unwrap_or(Path::new(""));
+    let workflow = Workflow::of(project, &source)?;
+    let is_kept = exists(&workflow.path);
+    let kept_text = fs::read_to_string(&workflow.path).unwrap_or_default();
+    if is_kept && !source.url.is_empty() && kept_text != workflow.text {
+        return Err(ToolError::usage(format!(
+            "--source cannot be applied, because {} already exists; edit that file, or remove it and try again",
+            workflow.path.display()
+        )));
+    }
+    ignore_foreign_files(project)?;
+    write_first_test(project)?;
+    if is_kept {
+        keep(&workflow.path)?;
+    } else {
+        create(&workflow.path, &workflow.text)?;
+    }
+    let enter = directory.map(|directory| format!("  {}\n", ShellCommand::new("cd").path(directory)));
+    let advice = workflow.advice(if is_kept { &kept_text } else { &workflow.text }, &source);
+    print(format!("\nNext:\n{}{COMMANDS}{}", enter.unwrap_or_default(), advice.unwrap_or_default()))
+}
+
+/// Lists files such as `scripts/requirements.txt` in an ignore file, because `master test` would run them.
+fn ignore_foreign_files(project: &Path) -> Result<(), ToolError> {
+    let scripts = project.join(SCRIPTS);
+    let foreign = if scripts.is_dir() { foreign_files(&scripts, &project.join(SNAPSHOTS))? } else { Vec::new() };
+    if foreign.is_empty() {
+        return Ok(());
+    }
+    let ignore_file = scripts.join(IGNORE_FILE);
+    let heading = if exists(&ignore_file) {
+        keep(&ignore_file)?;
+        "add these files to it, because they are not scripts:"
+    } else {
+        create(&ignore_file, &ignore_file_text(&foreign))?;
+        "it lists these files, which are not scripts:"
+    };
+    let line = |path: &PathBuf| format!("          {}\n", path.display());
+    print_for_reader(format!("        {heading}\n{}", foreign.iter().map(line).collect::<Vec<_>>().concat()))
+}
+
+fn write_first_test(project: &Path) -> Result<(), ToolError> {
+    let script = project.join(SCRIPTS).join(SCRIPT);
+    let golden = project.join(SNAPSHOTS).join(SCRIPT).with_extension("");
+    // A script and its golden files belong together, and scripts that differ only in their extension would share them.
+    let scripts = ["yaml", "yml", "txt", "json"].map(|extension| script.with_extension(extension));
+    if let Some(existing) = scripts.iter().chain([&golden]).find(|path| exists(path)) {
+        return keep(existing);
+    }
+    create(&script, include_str!("init/failover.yaml"))?;
+    create(&golden.join(TRANSCRIPT), include_str!("init/transcript.txt"))?;
+    create(&golden.join("split.txt"), include_str!("init/split.txt"))
+}
+
+/// Returns whether a name is taken, if only by a dangling link.
+fn exists(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok()
+}
+
+fn keep(path: &Path) -> Result<(), ToolError> {
+    print_for_reader(format!("kept    {}, which already exists\n", path.display()))
+}
+
+fn create(path: &Path, text: &str) -> Result<(), ToolError> {
+    make_folder_of(path)?;
+    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
+    print_for_reader(format!("created {}\n", path.display()))
+}

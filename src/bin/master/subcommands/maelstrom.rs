@@ -1,0 +1,166 @@
+//! `master maelstrom test`: translates a command line of Maelstrom to a script, and runs the script.
+
+mod nemesis;
+
+use std::fmt::Write as _;
+use std::fs;
+use std::ops::Range;
+use std::path::Path;
+
+use splitbrain_console::colour::standard_error;
+use splitbrain_core::base::{NodeName, SystemError, ToolError, Verdict, limits};
+use splitbrain_core::trace::Sink;
+use splitbrain_script::Source;
+
+use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
+use crate::shared::common::{print, run_statement, tell};
+use crate::subcommands::maelstrom::nemesis::nemesis;
+use crate::subcommands::run::run_written;
+
+/// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
+pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, ToolError> {
+    let MaelstromArguments { seed: first, test_count, .. } = *arguments;
+    let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
+    // The script warns of the other options that its workload does not use.
+    if arguments.topology.is_some() && arguments.workload != "broadcast" {
+        tell(format_args!("warning: --topology has no effect on the {} workload", arguments.workload));
+    }
+    for seed in first..=last {
+        if first < last {
+            print(format!("seed {seed}\n"))?;
+        }
+        let script = script_of(arguments, seed)?;
+        let verdict = run_test(arguments, &script)?;
+        if verdict != Verdict::Passed || seed == last {
+            // The verdict is a comment, so that all lines after the heading can be saved as a script.
+            print(format!("\nThe same run as a script:\n\n{script}\n# verdict: {}\n", in_words(verdict)))?;
+            return Ok(verdict);
+        }
+    }
+    unreachable!("there is at least one test")
+}
+
+fn in_words(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Passed | Verdict::Failed | Verdict::Undecided | Verdict::Interrupted => verdict.name(),
+        Verdict::NodeFault => "failed, a node exited unexpectedly or violated the protocol",
+        Verdict::Environment | Verdict::Mistake => "none, the test could not be run",
+    }
+}
+
+fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, ToolError> {
+    let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
+    let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
+    run_written(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
+}
+
+/// Prints what the nodes have written to standard error.
+fn print_logs(nodes: &Path) -> Result<(), SystemError> {
+    let reading = || format!("read the logs in {}", nodes.display());
+    let folders = fs::read_dir(nodes).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let mut folders = folders.map_err(SystemError::while_trying(reading))?;
+    folders.sort_by_key(fs::DirEntry::file_name);
+    let out = Sink::new("standard error", standard_error());
+    for folder in folders {
+        let name = folder.file_name();
+        let log = fs::read(folder.path().join("log")).unwrap_or_default();
+        for line in String::from_utf8_lossy(&log).lines() {
+            out.line(format_args!("{}: {line}", name.display()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the numbers of the nodes: those of n1 to n5 are 1 to 5.
+fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, ToolError> {
+    let listed = match &arguments.nodes_file {
+        Some(path) => {
+            let reading = || format!("read the names of nodes in {}", path.display());
+            fs::read_to_string(path).map_err(SystemError::while_trying(reading))?
+        }
+        None => String::new(),
+    };
+    let names: Vec<_> =
+        arguments.nodes.iter().chain(&arguments.node).map(String::as_str).chain(listed.lines()).collect();
+    let names: Vec<_> = names.into_iter().map(str::trim).filter(|name| !name.is_empty()).collect();
+    let Some(first) = names.first() else { return Ok(0..arguments.node_count) };
+    let first = first.strip_prefix('n').and_then(|number| number.parse().ok());
+    let first = first.filter(|first| *first < u32::MAX - limits::CLUSTER_SERVERS).unwrap_or(0);
+    let is_usual = |(number, name): (u32, &&str)| *name == format!("n{number}");
+    let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
+    if count > limits::CLUSTER_SERVERS {
+        return Err(ToolError::Invalid(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
+    }
+    if !(first..).zip(&names).all(is_usual) {
+        let hint = format!("use --node-count {count}, or names such as n1,n2,n3");
+        return Err(ToolError::Invalid(format!("error: nodes must be numbered consecutively; {hint}")));
+    }
+    Ok(first..first + count)
+}
+
+/// Returns the script for a command line of Maelstrom.
+fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolError> {
+    let MaelstromArguments { workload, bin, arguments: program_arguments, rate, time_limit, .. } = arguments;
+    let numbers = node_numbers(arguments)?;
+    let servers: Vec<_> = numbers.clone().map(NodeName::node).collect();
+    // Maelstrom takes a path here. A script would search PATH for a name without a slash.
+    let is_here = !bin.contains('/') && Path::new(bin).is_file();
+    let bin = if is_here { format!("./{bin}") } else { bin.clone() };
+    if !Path::new(&bin).exists()
+        && let Some((program, rest)) = bin.split_once(' ')
+    {
+        let hint = format!("put the program's arguments at the end: --bin {program} -- {rest}");
+        return Err(ToolError::Invalid(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
+    }
+    let program = std::iter::once(bin.as_str()).chain(program_arguments.iter().map(String::as_str));
+    let program = shlex::try_join(program).map_err(|error| ToolError::Invalid(format!("error: --bin: {error}")))?;
+    let mut script = format!("seed {seed}\n{}\n", run_statement(&program));
+    let _ = match numbers {
+        Range { start: 0, end } => writeln!(script, "nodes {end}"),
+        Range { start, end } => writeln!(script, "nodes n{start}..n{}", end - 1),
+    };
+    if arguments.latency > 0 && servers.len() > 1 {
+        let (latency, distribution) = (arguments.latency, arguments.latency_dist);
+        let _ = match distribution {
+            LatencyDistribution::Constant => writeln!(script, "delay * * {latency}ms"),
+            LatencyDistribution::Uniform => {
+                writeln!(script, "delay * * {latency}ms jitter {latency}ms order any")
+            }
+            LatencyDistribution::Exponential => {
+                writeln!(script, "delay * * 1us jitter {latency}ms dist exponential order any")
+            }
+        };
+    }
+    let clients = arguments.concurrency.clients(servers.len());
+    let _ = write!(script, "workload {workload} rate={rate} time={time_limit}s clients={clients}");
+    if workload == "broadcast" {
+        let _ = write!(script, " topology={}", arguments.topology.as_deref().unwrap_or("grid"));
+    }
+    let options = [
+        ("model", arguments.strictest_model().map(str::to_owned)),
+        ("keys", arguments.key_count.map(|count| count.to_string())),
+        ("length", arguments.max_txn_length.map(|length| length.to_string())),
+        ("writes", arguments.max_writes_per_key.map(|writes| writes.to_string())),
+    ];
+    for (name, value) in options.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
+        let _ = write!(script, " {name}={value}");
+    }
+    script.push('\n');
+    let (faults, missing) = nemesis(arguments, seed, &servers);
+    script.push_str(&faults);
+    for fault in missing {
+        let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
+        let name = fault.name();
+        tell(format_args!(
+            "warning: with this seed, no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval"
+        ));
+    }
+    match arguments.availability.as_deref() {
+        None => {}
+        Some("total") => script.push_str("require availability == 1\n"),
+        Some(part) => {
+            let _ = writeln!(script, "require availability >= {part}");
+        }
+    }
+    Ok(script)
+}

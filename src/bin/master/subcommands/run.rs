@@ -1,0 +1,409 @@
+//! `master run`: runs a script or the prompt on a cluster of nodes, and records the run.
+
+mod answers;
+mod golden_files;
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal as _};
+use std::path::Path;
+
+use splitbrain_commands::{
+    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
+    run_script_in_revision,
+};
+use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
+use splitbrain_console::{prompt, redirect_output_to_terminal};
+use splitbrain_container::{Orphans, follow_parent};
+use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
+use splitbrain_orchestrator::{Interruption, RunError};
+use splitbrain_os::whole_file::may_be_replaced;
+use splitbrain_protocols::Protocol;
+use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
+use splitbrain_script::Source;
+
+use crate::arguments::{RunArguments, ShownPackets};
+use crate::shared::common::{
+    Extent, are_outputs_merged, conclude, explain, is_standard_input, listen, mode, processes, read_source,
+    remove_at_exit, spawner, tell,
+};
+use crate::shared::memory::MemoryWatch;
+use crate::shared::notes::{note_first_protocol, note_first_values};
+use crate::shared::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
+use crate::subcommands::run::answers::broken_promise;
+use crate::subcommands::run::golden_files::FinishedRun;
+
+/// Runs a script, or the prompt if standard input is a terminal and there is no script.
+pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
+    let Some(directory) = &arguments.for_test else { return run_source(arguments, None) };
+    let reporter = RunReporter::open(directory)?;
+    let result = run_source(arguments, Some(&reporter));
+    if let Err(error) = &result
+        && let Err(failure) = reporter.report_error(error)
+    {
+        explain(failure);
+    }
+    result
+}
+
+/// What was asked of a run.
+#[derive(Clone, Copy)]
+struct Invocation<'a> {
+    arguments: &'a RunArguments,
+    mode: Mode,
+    /// Set if `master test` has started the run.
+    reporter: Option<&'a RunReporter>,
+}
+
+fn run_source(arguments: &RunArguments, reporter: Option<&RunReporter>) -> Result<Verdict, ToolError> {
+    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter };
+    if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
+        let for_scripts = [
+            ("--wall-limit", arguments.limits.run.is_some()),
+            ("--strict", arguments.strict),
+            ("--set", !arguments.parameters.set.is_empty()),
+        ];
+        if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
+            return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
+        }
+        return recorded(invocation, RunSource::Prompt, None, &|recording| {
+            let (verdict, gaps) = prompt(
+                options(arguments, recording),
+                recording.observers(arguments.packets)?,
+                recording.record.script(),
+            )?;
+            // The cause of the exit code may have scrolled away.
+            if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+                tell(gap.in_script("prompt"));
+            }
+            Ok(conclude(verdict, &gaps, arguments.warnings))
+        });
+    }
+    let (source, bytes) =
+        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters.set)?;
+    let is_repeatable = can_be_read_again(arguments.script.as_deref());
+    run_parsed(invocation, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
+}
+
+/// Runs a script that was generated, and is in no file. `after_run` is called with the directory of the nodes after the run.
+pub fn run_written(
+    arguments: &RunArguments,
+    source: &Source,
+    bytes: &[u8],
+    after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
+) -> Result<Verdict, ToolError> {
+    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None };
+    run_parsed(invocation, source, bytes, RunSource::Written, after_run)
+}
+
+/// Parses a script, checks it against the options, and runs it.
+fn run_parsed(
+    invocation: Invocation<'_>,
+    source: &Source,
+    bytes: &[u8],
+    mut kind: RunSource,
+    after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
+) -> Result<Verdict, ToolError> {
+    let Invocation { arguments, reporter, .. } = invocation;
+    let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
+    let own_program = own_program(&script.statements);
+    if arguments.in_process
+        && let Some(own) = own_program
+    {
+        return Err(ToolError::usage(format!(
+            "{}:{}: `run` starts a separate process, so it cannot be used with --in-process",
+            script.source_name, own.place.line
+        )));
+    }
+    if reporter.is_none() {
+        note_first_values(source);
+        if arguments.protocol.is_none() {
+            note_first_protocol(&script);
+        }
+    }
+    // A user's program may behave differently in the next run, so such a run cannot be repeated exactly.
+    if let RunSource::Script { is_repeatable } = &mut kind {
+        *is_repeatable &= own_program.is_none();
+    }
+    recorded(invocation, kind, Some(&script), &|recording| {
+        // The saved script must repeat the run without included files and without --set.
+        let expanded = script.is_expanded.then(|| script.canonical());
+        recording.record.script().bytes(expanded.as_ref().map_or(bytes, String::as_bytes))?;
+        recording.record.script().flush()?;
+        let _limit = arguments.limits.limit(&recording.interruption)?;
+        let mut options = options(arguments, recording);
+        if options.form == OutputForm::Transcript {
+            options.out = transcript_sink(&options.out);
+        }
+        let mut observers = recording.observers(arguments.packets)?;
+        observers.extend(reporter.into_iter().flat_map(RunReporter::observers));
+        let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
+        let mut outcome = run_script_in_revision(&script, options, observers, revision);
+        after_run(&recording.record.nodes())?;
+        let verdict = judge_answers(recording, &mut outcome, arguments.strict)?;
+        recording.outcome.set(Some(outcome.clone()));
+        let verdict = judge_unanswered(&outcome, arguments.strict).max(verdict);
+        Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
+    })
+}
+
+/// Prints how many operations have no answer although they should. With `--strict` there is no verdict then.
+fn judge_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
+    let verdict = outcome.verdict;
+    let Some(unanswered) = &outcome.unanswered else { return verdict };
+    tell(format_args!("{UNANSWERED}{unanswered}"));
+    if is_strict { verdict.max(Verdict::Undecided) } else { verdict }
+}
+
+/// Adds a warning if clients got an impossible answer. With `--strict` the run fails then.
+fn judge_answers(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<Verdict, SystemError> {
+    let Some(promise) = outcome.unjudged_promise else { return Ok(Verdict::Passed) };
+    let Some(violation) = recording.record.history()?.and_then(|history| broken_promise(&history, promise)) else {
+        return Ok(Verdict::Passed);
+    };
+    tell(format_args!("{}: {}", if is_strict { "failed" } else { "warning" }, violation.replace('\n', "\n  ")));
+    outcome.gaps.insert(
+        0,
+        Gap::warning(GapKind::Other, violation.lines().map(str::trim).take(2).collect::<Vec<_>>().join(" ")),
+    );
+    Ok(if is_strict { Verdict::Failed } else { Verdict::Passed })
+}
+
+/// Returns the protocol that the command line names, if any.
+fn chosen_protocol(arguments: &RunArguments) -> Option<&'static Protocol> {
+    arguments.protocol.as_deref().and_then(Protocol::named)
+}
+
+/// The source of a run's commands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RunSource {
+    /// Commands that are typed at the prompt.
+    Prompt,
+    /// A script. `is_repeatable` says whether the run can be repeated.
+    Script { is_repeatable: bool },
+    /// A script that the master has generated, and prints after the run.
+    Written,
+}
+
+/// Returns the sink for the output of commands. If the prompt takes the terminal for itself, this is the original
+/// standard output.
+fn standard_output(source: RunSource) -> Result<Sink, SystemError> {
+    let own = if source == RunSource::Prompt { redirect_output_to_terminal()? } else { None };
+    Ok(match own {
+        Some(own) => Sink::new("standard output", BufWriter::new(own)),
+        None => Sink::new("standard output", BufWriter::new(run_output()))
+            .on_terminal(io::stdout().is_terminal())
+            .with_colours(has_colours(&io::stdout())),
+    })
+}
+
+/// Creates a file for packets, or replaces the one of an earlier run.
+fn create_capture(path: &Path) -> Result<Sink, ToolError> {
+    // A capture begins with the number of its first block, and names the program within that block.
+    if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
+        let path = path.display();
+        return Err(ToolError::usage(format!(
+            "`{path}` exists and is not a capture written by --pcap; choose another name"
+        )));
+    }
+    Ok(create(path)?)
+}
+
+/// The parts that record a run.
+struct Recording {
+    record: RunRecord,
+    hash: Option<TraceHash>,
+    /// The file for the packets of programs (`--pcap`).
+    pcap: Option<Sink>,
+    /// Counts the connections of programs (`--connections`).
+    connections: Option<ConnectionCounts>,
+    snapshots: TakenSnapshots,
+    /// Set after the run of a script.
+    outcome: Cell<Option<ScriptOutcome>>,
+    interruption: Interruption,
+    out: Sink,
+}
+
+impl Recording {
+    /// Returns the observers of the run, except for those that write to standard output.
+    fn observers(&self, packets: ShownPackets) -> Result<Vec<Box<dyn Observer>>, SystemError> {
+        let mut observers = self.record.readers()?;
+        observers.push(Box::new(self.snapshots.clone()));
+        observers.push(Box::<MemoryWatch>::default());
+        if let Some(file) = &self.pcap {
+            observers.push(Box::new(PacketCapture::new(file.clone())?));
+        }
+        observers.extend(self.connections.clone().map(|connections| Box::new(connections) as Box<dyn Observer>));
+        let ShownPackets { sent: shows_sent, received: shows_received } = packets;
+        if shows_sent || shows_received {
+            let out = Sink::new("standard error", standard_error());
+            observers.push(Box::new(PacketLog { out, shows_sent, shows_received }));
+        }
+        observers.extend(self.hash.clone().map(|hash| Box::new(hash) as Box<dyn Observer>));
+        Ok(observers)
+    }
+}
+
+/// Runs `run` with a record. The record ends when all processes of the run have ended, because they write to it.
+fn recorded(
+    invocation: Invocation<'_>,
+    source: RunSource,
+    script: Option<&Script>,
+    run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
+) -> Result<Verdict, ToolError> {
+    let Invocation { arguments, mode, reporter } = invocation;
+    if let Some(reporter) = reporter {
+        let attempt = || "watch the parent `master test`".to_owned();
+        follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
+    }
+    let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
+    // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
+    let interruption = listen()?;
+    let record = RunRecord::begin(&destination(invocation, source))?;
+    let removal = record.temporary().map(|folder| remove_at_exit(folder, &interruption));
+    let recording = Recording {
+        out: match reporter {
+            Some(reporter) => reporter.transcript(),
+            None => standard_output(source)?,
+        },
+        hash: arguments.trace_hash.then(TraceHash::default),
+        pcap: arguments.pcap.as_deref().map(create_capture).transpose()?,
+        connections: arguments.connections.then(ConnectionCounts::default),
+        snapshots: TakenSnapshots::default(),
+        outcome: Cell::new(None),
+        record,
+        interruption,
+    };
+    let result = run(&recording);
+    let Recording { snapshots, outcome, interruption, .. } = &recording;
+    let outcome = outcome.take();
+    let is_debuggable = outcome.as_ref().is_some_and(|outcome| outcome.is_debuggable);
+    // A limit of real time does not repeat, so a debugger has to stop at the virtual time.
+    let has_timed_out = matches!(interruption.early_end(), Some(RunError::Limit(_)));
+    let at = has_timed_out.then(|| Span(interruption.waits().position().now.0));
+    let debug_command = |record: Option<&Path>| match script {
+        Some(script) if is_debuggable => debug_line(arguments, script, record, at),
+        Some(_) | None => None,
+    };
+    if let Some(reporter) = reporter {
+        // This ends all processes of the run.
+        drop((removal, orphans));
+        return report(reporter, recording.record, result, outcome, debug_command(None));
+    }
+    for (check, reason) in outcome.iter().flat_map(|outcome| &outcome.omitted_checks) {
+        tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
+    }
+    let verdict = result.unwrap_or_else(explain);
+    let pass = outcome.as_ref().and_then(pass_in_words);
+    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
+    let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
+    // This ends all processes of the run.
+    drop((removal, orphans));
+    // Programs that read standard error may take any line there for a problem.
+    if let Some(pass) = pass.filter(|_| verdict == Verdict::Passed && io::stderr().is_terminal()) {
+        tell(format_args!("passed: {pass}"));
+    }
+    if let Some(connections) = &recording.connections {
+        tell(connections);
+    }
+    if let Some(hash) = &recording.hash {
+        tell(format_args!("trace hash: {}", hash.text()));
+    }
+    let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
+    if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
+        tell(format_args!("repeat: {}", repeat_line(arguments)));
+    }
+    // A reader that closes standard output early does not need the record.
+    let evidence = if recording.out.is_closed() { Verdict::Passed } else { verdict };
+    let kept = recording.record.conclude(evidence);
+    let directory = if let Ok(Some(record)) = &kept { Some(record.path.as_path()) } else { arguments.out.as_deref() };
+    if is_worth_repeating && let Some(line) = debug_command(directory) {
+        tell(format_args!("debug: {line}"));
+    }
+    match kept {
+        Ok(Some(record)) => {
+            if !record.is_whole {
+                tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
+            }
+            tell_of_stacks(Some(&record.path));
+            tell(record);
+        }
+        Ok(None) => tell_of_stacks(arguments.out.as_deref()),
+        Err(failure) => tell(format_args!("warning: {failure}")),
+    }
+    Ok(verdict)
+}
+
+/// Returns what a pass of the run rests on: `3 checks held, with 1 warning`. `None` if no check has held.
+fn pass_in_words(outcome: &ScriptOutcome) -> Option<String> {
+    let ScriptOutcome { checks, gaps, .. } = outcome;
+    let warnings =
+        if gaps.is_empty() { String::new() } else { format!(", with {}", counted(gaps.len() as u64, "warning")) };
+    (checks.held > 0).then(|| format!("{checks}{warnings}"))
+}
+
+/// Completes the record, and reports to `master test`, which compares the output and suggests commands itself.
+fn report(
+    reporter: &RunReporter,
+    record: RunRecord,
+    result: Result<Verdict, SystemError>,
+    outcome: Option<ScriptOutcome>,
+    debug_command: Option<String>,
+) -> Result<Verdict, ToolError> {
+    if let Err(failure) = record.conclude(*result.as_ref().unwrap_or(&Verdict::Environment)) {
+        tell(format_args!("warning: {failure}"));
+    }
+    let verdict = result?;
+    let outcome = outcome.ok_or_else(|| ToolError::usage("--for-test cannot be used at the interactive prompt"))?;
+    reporter.report_execution(verdict, outcome, debug_command)?;
+    Ok(verdict)
+}
+
+fn tell_of_stacks(record: Option<&Path>) {
+    if let Some(command) = record.and_then(stacks_command) {
+        tell(format_args!("stacks: {command}"));
+    }
+}
+
+fn create(path: &Path) -> Result<Sink, SystemError> {
+    let file = File::create(path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
+    Ok(Sink::new("a file", BufWriter::new(file)))
+}
+
+/// Returns the place for the record of a run.
+fn destination(invocation: Invocation<'_>, source: RunSource) -> RecordDestination {
+    let Invocation { arguments, reporter, .. } = invocation;
+    let is_repeatable = source == RunSource::Script { is_repeatable: true };
+    match (&arguments.out, reporter) {
+        (Some(folder), _) if arguments.force => RecordDestination::Replaced(folder.clone()),
+        (Some(folder), _) => RecordDestination::Absent(folder.clone()),
+        (None, Some(reporter)) => RecordDestination::OfRunner { folder: reporter.directory.clone(), is_repeatable },
+        (None, None) => RecordDestination::Temporary { is_repeatable },
+    }
+}
+
+fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
+    let interruption = recording.interruption.clone();
+    let nodes = recording.record.nodes();
+    let compares_snapshots = arguments.snapshots.is_some() || arguments.for_test.is_some();
+    RunOptions {
+        seed: arguments.seed,
+        protocol: chosen_protocol(arguments),
+        form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
+        snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
+        on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
+        spawner: spawner(arguments.in_process, || {
+            processes(nodes, &arguments.limits, &interruption).with_time(arguments.time).saving_stacks()
+        }),
+        interruption,
+        out: recording.out.clone(),
+        err: Sink::new("standard error", standard_error())
+            .on_terminal(io::stderr().is_terminal())
+            // `master test` gets the transcript in another way than on standard output.
+            .merged(arguments.for_test.is_none() && are_outputs_merged()),
+    }
+}

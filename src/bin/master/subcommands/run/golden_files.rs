@@ -1,0 +1,146 @@
+//! `master run --snapshots DIR`: compares the snapshots of a run with golden files, or writes them.
+
+use std::path::Path;
+
+use splitbrain_commands::{
+    OnFinding, RunOptions, Script, ScriptOutcome, own_program, run_script_in_revision, snapshot_names,
+};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, verdict_with};
+use splitbrain_core::trace::TakenSnapshots;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_golden::{ComparedRun, EarlierRules, Mode};
+use splitbrain_orchestrator::Interruption;
+use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_protocols::Protocol;
+
+use crate::arguments::RunArguments;
+use crate::shared::common::{conclude, name_of, processes, spawner, tell};
+
+/// A run that has ended.
+pub struct FinishedRun<'a> {
+    pub arguments: &'a RunArguments,
+    /// `None` at the prompt.
+    pub script: Option<&'a Script>,
+    pub verdict: Verdict,
+    pub snapshots: &'a TakenSnapshots,
+    /// `None` at the prompt, or if the script did not start.
+    pub outcome: Option<ScriptOutcome>,
+    pub interruption: &'a Interruption,
+}
+
+impl FinishedRun<'_> {
+    /// Compares the snapshots with their golden files, or accepts them if the run has passed. Returns the final
+    /// verdict.
+    pub fn conclude_snapshots(&self, mode: Mode) -> Result<Verdict, SystemError> {
+        let Some(directory) = &self.arguments.snapshots else { return Ok(self.verdict) };
+        match mode {
+            Mode::Accept(_) => self.accept(directory).map(|()| self.verdict),
+            Mode::Compare => self.compare(directory),
+        }
+    }
+
+    fn accept(&self, directory: &Path) -> Result<(), SystemError> {
+        if self.verdict != Verdict::Passed {
+            tell("accepted: no golden files were written, because the run did not pass");
+        } else if self.snapshots.in_order().is_empty() {
+            tell("accepted: no golden files were written, because the run took no snapshot");
+        } else {
+            for path in splitbrain_golden::accept_snapshots(self.snapshots, directory)? {
+                tell(format_args!("accepted: {}", path.display()));
+            }
+        }
+        Ok(())
+    }
+
+    fn compare(&self, directory: &Path) -> Result<Verdict, SystemError> {
+        let name = name_of(self.arguments.script.as_deref());
+        let mismatches = splitbrain_golden::compare_snapshots(self.snapshots, directory)?;
+        let mut failures: Vec<_> = mismatches.iter().map(|one| format!("{name}:{}: {one}", one.line)).collect();
+        let mut verdict = self.verdict;
+        // A run that did not pass may have stopped before its snapshots, and has a better explanation.
+        let has_passed = verdict == Verdict::Passed;
+        let (skipped, foreign) =
+            if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
+        let reason = "the `snapshot` command that names it never ran";
+        failures.extend(skipped.iter().map(|path| format!("{name}: golden file `{path}` was not compared: {reason}")));
+        let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
+        if let Some(notice) = self.match_earlier_revision(directory, differs)? {
+            tell(format_args!("notice: {name}: {notice}"));
+            failures.clear();
+            verdict = Verdict::Passed;
+        } else if has_passed && failures.is_empty() && self.snapshots.in_order().is_empty() {
+            failures.push(format!(
+                "{name}: nothing was compared with the golden files in `{}`, because the run took no snapshot; add \
+                     `snapshot NAME` to the script, or omit --snapshots",
+                directory.display()
+            ));
+        }
+        // Several scripts may share a directory, so this is no failure.
+        if let Some((first, others)) = foreign.split_first() {
+            let (files, them) = match others.len() {
+                0 => (format!("golden file `{first}` was"), "it"),
+                more => (format!("{} golden files, including `{first}`, were", more + 1), "them"),
+            };
+            let text = format!("{files} not compared, because no `snapshot` command names {them}");
+            let gap = Gap::warning(GapKind::NoEvidence, text);
+            tell(gap.in_script(&name));
+            verdict = conclude(verdict, [&gap], self.arguments.warnings);
+        }
+        for failure in failures.iter() {
+            tell(format_args!("failed: {failure}"));
+        }
+        Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })
+    }
+
+    /// Returns the golden files of snapshots that were not taken: those that the script names, and the others.
+    fn unused_files(
+        &self,
+        taken: &TakenSnapshots,
+        directory: &Path,
+    ) -> Result<(Vec<String>, Vec<String>), SystemError> {
+        let named = self.script.map(|script| snapshot_names(&script.statements)).unwrap_or_default();
+        let (mut skipped, mut foreign) = (Vec::new(), Vec::new());
+        for (name, path) in splitbrain_golden::unused_snapshots(taken, directory)? {
+            if named.contains(&name.as_str()) { &mut skipped } else { &mut foreign }.push(path.display().to_string());
+        }
+        Ok((skipped, foreign))
+    }
+
+    /// Returns a notice if the script passes under an earlier revision, with exactly the snapshots of the golden files.
+    fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
+        let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
+        let current = ComparedRun { outcome, verdict: self.verdict, differs };
+        EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
+            let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
+            let matches = !taken.in_order().is_empty()
+                && splitbrain_golden::compare_snapshots(&taken, directory)?.is_empty()
+                && self.unused_files(&taken, directory)?.0.is_empty();
+            Ok(matches.then(|| current.notice("--accept updates them")))
+        })
+    }
+
+    /// Runs the script without output. Returns its snapshots if it passes.
+    fn run_again(&self, script: &Script, revision: Revision) -> Result<Option<TakenSnapshots>, SystemError> {
+        let Self { arguments, interruption, .. } = *self;
+        let attempt = || "create a temporary directory for nodes".to_owned();
+        let in_process = own_program(&script.statements).is_none();
+        let nodes =
+            (!in_process).then(TemporaryDirectory::new).transpose().map_err(SystemError::while_trying(attempt))?;
+        let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
+        let spawner =
+            spawner(in_process, || processes(path, &arguments.limits, interruption).with_time(arguments.time));
+        let options = RunOptions {
+            seed: arguments.seed,
+            protocol: arguments.protocol.as_deref().and_then(Protocol::named),
+            on_finding: OnFinding::SkipRest,
+            ..RunOptions::silent(spawner, interruption)
+        };
+        let _limit = arguments.limits.limit(interruption)?;
+        let taken = TakenSnapshots::default();
+        let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
+        let is_undecided = arguments.strict && outcome.unanswered.is_some();
+        let verdict = verdict_with(outcome.verdict, &outcome.gaps, arguments.warnings.policy());
+        Ok((verdict == Verdict::Passed && !is_undecided).then_some(taken))
+    }
+}

@@ -1,0 +1,96 @@
+//! Refuses the picture of a long run by the beginning of its trace, so that the rest is neither run nor read.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufWriter, Read as _, Write};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use splitbrain_diagram::{View, is_far_too_high, read_diagram};
+
+use crate::shared::common::open_trace;
+
+/// The lengths of the beginnings that are tried, in bytes. Each is read again, so they are few.
+const BEGINNINGS: [u64; 4] = [1 << 20, 1 << 22, 1 << 24, 1 << 26];
+
+/// Watches whether a picture gets too high. Clones share the result.
+#[derive(Clone)]
+pub struct PictureWatch {
+    view: View,
+    is_too_high: Rc<Cell<bool>>,
+}
+
+impl PictureWatch {
+    /// Creates the watch for a picture of this view.
+    pub fn new(view: View) -> Self {
+        Self { view, is_too_high: Rc::default() }
+    }
+
+    /// Returns whether a beginning was too high.
+    pub fn is_too_high(&self) -> bool {
+        self.is_too_high.get()
+    }
+
+    /// Tries the beginnings of a saved trace.
+    pub fn read(&self, trace: &Path) {
+        let length = trace.metadata().map_or(0, |found| found.len());
+        for bytes in BEGINNINGS.into_iter().filter(|bytes| *bytes < length) {
+            self.try_beginning(trace, bytes);
+        }
+    }
+
+    /// Returns a stream to the file of a trace. It fails once the picture is too high, which ends the run.
+    pub fn trace(&self, file: BufWriter<File>, path: &Path) -> impl Write + use<> {
+        WatchedTrace { watch: self.clone(), file, path: path.to_owned(), written: 0 }
+    }
+
+    /// Returns a stream for the errors of a run, which leaves out the failure of [`Self::trace`].
+    pub fn errors<W: Write + 'static>(&self, stream: W) -> impl Write + use<W> {
+        WatchedErrors { watch: self.clone(), stream }
+    }
+
+    fn try_beginning(&self, trace: &Path, bytes: u64) {
+        // Errors are reported when the whole trace is read.
+        let read = || read_diagram(open_trace(trace).ok()?.take(bytes)).ok();
+        self.is_too_high.set(self.is_too_high() || read().is_some_and(|diagram| is_far_too_high(diagram, &self.view)));
+    }
+}
+
+struct WatchedTrace {
+    watch: PictureWatch,
+    file: BufWriter<File>,
+    path: PathBuf,
+    written: u64,
+}
+
+impl Write for WatchedTrace {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write_all(bytes)?;
+        let added = self.written..self.written + bytes.len() as u64;
+        self.written = added.end;
+        if BEGINNINGS.iter().any(|beginning| added.contains(beginning)) {
+            self.file.flush()?;
+            self.watch.try_beginning(&self.path, self.written);
+        }
+        if self.watch.is_too_high() { Err(io::Error::other("the SVG diagram is too tall")) } else { Ok(bytes.len()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+struct WatchedErrors<W> {
+    watch: PictureWatch,
+    stream: W,
+}
+
+impl<W: Write> Write for WatchedErrors<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.watch.is_too_high() { Ok(bytes.len()) } else { self.stream.write(bytes) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
+    }
+}

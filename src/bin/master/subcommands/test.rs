@@ -1,0 +1,127 @@
+//! `master test`: compares the transcripts of scripts with their golden files.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anstream::AutoStream;
+use clap::ColorChoice;
+use splitbrain_console::terminal_width;
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{ToolError, Verdict};
+use splitbrain_core::trace::Sink;
+use splitbrain_golden::{
+    EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
+    Reporters, Review, SNAPSHOTS, ScriptSelection, Suite, WorkflowReporter,
+};
+use splitbrain_os::platform::platform;
+use splitbrain_os::whole_file::make_folder_of;
+use splitbrain_os::workers;
+use splitbrain_process::listen_for_signals;
+use splitbrain_protocols::Protocol;
+
+use crate::arguments::{Format, TestArguments};
+use crate::shared::common::{mode, print, tell};
+use crate::shared::repeat::limit_options;
+
+/// The environment variable in which GitHub Actions names the file for the page of the job.
+const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
+
+/// Compares scripts with their golden files, or writes the golden files.
+pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
+    let mode = mode(arguments.accept)?;
+    let suite = suite(arguments, mode);
+    if arguments.list {
+        return list(&suite.selection, arguments.format);
+    }
+    let (out, width) = (standard_output(arguments.color), terminal_width(&io::stdout()).unwrap_or(usize::MAX));
+    let review = arguments.review.then(|| Review::new(out.clone(), width)).transpose()?;
+    let mut reports = reports(arguments, out, width)?;
+    // These come first, so that a signal leaves neither a process nor a temporary directory behind.
+    let _orphans = Orphans::adopt()?;
+    let interruption = listen_for_signals()?;
+    splitbrain_golden::test(&suite, &interruption, &mut reports, review)
+}
+
+fn list(selection: &ScriptSelection, format: Format) -> Result<Verdict, ToolError> {
+    let mut text = String::new();
+    for case in splitbrain_golden::list(selection)? {
+        text += &match format {
+            Format::Human | Format::Github => case.to_string(),
+            Format::Json => serde_json::to_string(&case).expect("strings become JSON"),
+        };
+        text.push('\n');
+    }
+    print(text)
+}
+
+fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
+    let strict = arguments.strict.then(|| "--strict".to_owned());
+    let deny_warnings = arguments.warnings.deny_warnings.then(|| "--deny-warnings".to_owned());
+    Suite {
+        selection: ScriptSelection {
+            scripts: arguments.scripts.clone(),
+            snapshots: arguments.snapshots.clone().unwrap_or_else(|| SNAPSHOTS.into()),
+            is_snapshots_named: arguments.snapshots.is_some(),
+            paths: arguments.paths.clone(),
+            filters: arguments.filter.clone(),
+            protocol: arguments.protocol.as_deref().and_then(Protocol::named),
+            assignments: arguments.set.clone(),
+            shard: arguments.shard,
+        },
+        program: platform().own_program(),
+        jobs: workers::count(arguments.jobs),
+        repeat: arguments.repeat,
+        seeds: arguments.seeds.map(|(first, last)| first..=last),
+        fails_fast: arguments.fail_fast,
+        mode,
+        is_reviewed: arguments.review,
+        warnings: arguments.warnings.policy(),
+        earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
+        new_goldens: arguments.golden,
+        step_limit_seconds: arguments.limits.step,
+        run_options: strict.into_iter().chain(deny_warnings).chain(limit_options(&arguments.limits)).collect(),
+    }
+}
+
+fn standard_output(color: ColorChoice) -> Sink {
+    let choice = match color {
+        ColorChoice::Auto => AutoStream::choice(&io::stdout()),
+        ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,
+        ColorChoice::Never => anstream::ColorChoice::Never,
+    };
+    Sink::new("standard output", AutoStream::new(io::stdout(), choice))
+}
+
+fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporters, ToolError> {
+    let human = Box::new(HumanReporter::new(out.clone(), width));
+    let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
+        Format::Human => vec![human],
+        Format::Json => vec![Box::new(JsonReporter { out })],
+        Format::Github => vec![human, Box::new(WorkflowReporter::new(out))],
+    };
+    if let Some(path) = &arguments.junit {
+        reports.push(Box::new(JunitReporter::new(path.clone(), arguments.suite.as_deref())?));
+    }
+    if let Some(folder) = &arguments.html {
+        reports.push(Box::new(HtmlReporter::new(folder.clone(), arguments.shard)?));
+    }
+    if let Some(path) = &arguments.summary {
+        make_folder_of(path)?;
+        reports.push(Box::new(MarkdownReporter::new(path.clone(), arguments.shard)?));
+    }
+    match step_summary(arguments).map(|path| MarkdownReporter::new(path, arguments.shard)) {
+        Some(Ok(report)) => reports.push(Box::new(report)),
+        // A container may inherit the variable without the file, which is no reason to run no test.
+        Some(Err(error)) => tell(format_args!("warning: {STEP_SUMMARY}: {error}")),
+        None => {}
+    }
+    Ok(Reporters::new(reports))
+}
+
+/// Returns the file for the page of a GitHub job, unless `--summary` names that file too.
+fn step_summary(arguments: &TestArguments) -> Option<PathBuf> {
+    let path = PathBuf::from(std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty())?);
+    let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let is_named = arguments.summary.as_deref().is_some_and(|named| resolved(named) == resolved(&path));
+    (matches!(arguments.format, Format::Github) && !is_named).then_some(path)
+}

@@ -1,0 +1,254 @@
+//! Tests replays of saved traces: new nodes that get the same lines do the same, and a node that does not is named.
+
+use std::fs;
+use std::process::Output;
+
+use splitbrain_core::trace::Ending;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_orchestrator::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
+use splitbrain_protocols::PROTOCOLS;
+use tempfile::TempDir;
+
+use crate::support::binary::{self, golden};
+use crate::support::files::scripts;
+use crate::support::in_memory;
+use crate::support::messages::message;
+
+/// A script with every fault that changes the content of a disk, and every kind of death.
+const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9 0\ndelay 0 1 5ms jitter 2ms\n\
+    put 9 a 1\nput 9 b 2\nkill 0\nrestart 0\njoinClient 9 0\ncrash 0 after 3 outputs\nput 9 c 3\nrestart 0\njoinClient 9 0\n\
+    disk 0 lie\nput 9 d 4\ndisk 0 torn\ncrash 0\ndisk 0 heal\nrestart 0\njoinClient 9 0\nput 9 e 5\ndisk 0 slow 20ms\n\
+    put 9 f 6\ndisk 0 heal\ndisk 0 full\nput 9 g 7\nrestart 0\ndisk 0 heal\nrestart 0\nstabilize\ndisk 1 flip 600\nkill 1\n\
+    restart 1\ndisk 1 wipe\nrestart 1\nkill 2\nstabilize\nprintStore 1\n";
+
+fn replayed(trace: &str) -> Result<TraceReplay, ReplayStop> {
+    let replayed =
+        replay(trace.as_bytes(), Revision::First, &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})?;
+    let Replayed::Run(run) = replayed else { panic!("no run: {replayed:?}") };
+    Ok(run)
+}
+
+fn trace_in_memory(script: &str) -> String {
+    in_memory::trace_in_memory(&PROTOCOLS[0], script)
+}
+
+/// Returns the number of steps in a trace.
+fn steps_of(trace: &str) -> u64 {
+    trace.lines().filter(|line| line.contains(r#""kind":"step""#)).count() as u64
+}
+
+#[test]
+fn every_script_of_the_repository_is_done_again() {
+    let mut all_steps = 0;
+    for (path, text) in scripts() {
+        let trace = trace_in_memory(&text);
+        let TraceReplay { steps, .. } = replayed(&trace).unwrap_or_else(|stop| panic!("{}: {stop}", path.display()));
+        assert_eq!(steps, steps_of(&trace), "{}", path.display());
+        all_steps += steps;
+    }
+    assert!(all_steps > 1_000, "only {all_steps} steps: the test has gone blind");
+}
+
+#[test]
+fn whatever_happened_to_its_disk_a_node_does_the_same_again() {
+    let trace = trace_in_memory(EVERYTHING);
+    for kind in ["killed", "crashed", "refused"] {
+        assert!(trace.contains(&format!(r#""kind":"{kind}""#)), "no node was {kind}");
+    }
+    let TraceReplay { steps, nodes, ending } = replayed(&trace).unwrap();
+    assert_eq!((steps, nodes, ending), (steps_of(&trace), 4, Ending::End));
+}
+
+/// A replay finds a change in the lines of a node, or in the lengths of its files.
+#[test]
+fn a_trace_that_was_altered_is_not_done_again() {
+    let trace = trace_in_memory(
+        "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\nput 2 b 1\nkill 0\nrestart 0\n\
+        joinClient 2 0\nput 2 c 1\n",
+    );
+    for (old, new) in [
+        (r#""value":"1","clock":1}"#, r#""value":"2","clock":1}"#),
+        (r#""incarnation":1,"timeouts""#, r#""incarnation":2,"timeouts""#),
+        (r#""file":"log","length":1024"#, r#""file":"log","length":1536"#),
+        (r#"["log",1536]"#, r#"["log",1024]"#),
+        (r#""type":"sync""#, r#""type":"append""#),
+        (r#""id":"retry","after":300000"#, r#""id":"retry","after":300001"#),
+    ] {
+        assert!(trace.contains(old), "{old} is not in the trace:\n{trace}");
+        let stop = replayed(&trace.replacen(old, new, 1)).expect_err(old);
+        assert!(matches!(stop, ReplayStop::Difference(_)), "{old}: {stop}");
+    }
+}
+
+#[test]
+fn what_is_no_trace_is_refused_with_its_line() {
+    let trace = trace_in_memory("joinServer 0\n");
+    let header = trace.lines().next().expect("a header");
+    let stop = |text: String| replayed(&text).unwrap_err().to_string();
+    let no_header = "not a splitbrain trace of version 1: the first line is not a valid header";
+    assert_eq!(stop(String::new()), no_header);
+    assert_eq!(stop("joinServer 0\n".to_owned()), no_header);
+    assert_eq!(stop(header.replace("\"version\":1", "\"version\":2")), no_header);
+    assert!(stop(format!("{header}\nnonsense\n")).starts_with("line 2 is not a valid event: "));
+    let step = trace.lines().find(|line| line.contains(r#""kind":"step""#)).expect("a step");
+    let alone = stop(format!("{header}\n{step}\n"));
+    assert!(alone.ends_with("of the trace is invalid: the node was never started"), "{alone}");
+}
+
+/// A trace may come from somebody else, so a replay must not touch files other than those of its nodes.
+#[test]
+fn a_trace_reaches_no_file_but_those_of_its_nodes() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("mine");
+    fs::write(&file, "not to be touched").expect("a file");
+    let name = format!(r#"["{}",1]"#, file.display());
+    let trace = trace_in_memory("joinServer 0\nkill 0\n").replace(r#"["log",512]"#, &name);
+    assert!(trace.contains(&name), "{trace}");
+    let forged = folder.path().join("trace.jsonl");
+    fs::write(&forged, trace).expect("a file");
+    let output = master(&["replay", &forged.display().to_string()], "");
+    assert_eq!((output.status.code(), fs::read_to_string(&file).unwrap().as_str()), (Some(2), "not to be touched"));
+    assert!(text(&output.stderr).contains("is not a valid file name"), "{output:#?}");
+}
+
+#[test]
+fn a_happening_without_what_it_needs_is_refused() {
+    let trace = trace_in_memory("joinServer 0\ndisk 0 lie\n");
+    for (old, field) in [(r#""line":"#, "line"), (r#""kind":"step","node":"#, "node"), (r#""fault":"#, "fault")] {
+        let without = trace.replacen(old, &old.replace(&format!("\"{field}\":"), "\"other\":"), 1);
+        let stop = replayed(&without).expect_err(field).to_string();
+        assert!(stop.contains(&format!("missing field `{field}`")), "{stop}");
+    }
+}
+
+fn master(arguments: &[&str], script: &str) -> Output {
+    binary::Run::start(arguments, script).end()
+}
+
+/// Runs a script with processes, and returns the folder and path of its record.
+fn record(script: &str) -> (TempDir, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("record").display().to_string();
+    let output = master(&["--out", &path], script);
+    assert!(output.status.success(), "{}", golden(&output));
+    (folder, path)
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8(bytes.to_vec()).expect("master prints UTF-8")
+}
+
+#[test]
+fn a_record_is_done_again_on_processes_and_in_memory() {
+    let (_folder, path) = record(EVERYTHING);
+    let steps = steps_of(&fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace"));
+    let file = format!("{path}/trace.jsonl");
+    for arguments in [vec!["replay", &path], vec!["replay", &path, "--in-process"], vec!["replay", &file]] {
+        let output = master(&arguments, "");
+        let expected =
+            format!("{path}/trace.jsonl: replayed {steps} steps of 4 nodes {}\n", message("replay-matches", &[]));
+        assert_eq!(text(&output.stdout), expected);
+        assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""));
+    }
+}
+
+#[test]
+fn a_trace_that_an_editor_has_saved_is_read() {
+    let (folder, path) = record("joinServer 0\n");
+    let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
+    let saved = folder.path().join("saved.jsonl");
+    fs::write(&saved, format!("\u{feff}{}\r\n", trace.replace('\n', "\r\n"))).expect("a file");
+    let output = master(&["replay", &saved.display().to_string()], "");
+    assert_eq!((text(&output.stderr).as_str(), output.status.code()), ("", Some(0)));
+}
+
+/// In a replay the master renames the files that a user's program has renamed. It must do so before whatever comes
+/// next: a flip, or a crash while a slow disk still syncs earlier data.
+#[test]
+fn a_file_has_its_new_name_again_whatever_comes_next() {
+    let writes = "if [ -e log ]; then append $(cat log) 1; else append new x; sync new; rename new log; fi; answer";
+    for between in [
+        "put 2 a 1\ndisk 0 flip 0\nkill 0",
+        "disk 0 slow 50ms\ncrash 0 after 2 outputs\nput 2 a 1",
+        "disk 0 slow 50ms\ncrash 0 after 3 outputs\nput 2 a 1",
+    ] {
+        let run = format!("run \"sh tests/nodes/files.sh '{writes}'\"\njoinServer 0\njoinClient 2 0\n");
+        let (_folder, path) = record(&format!("{run}{between}\nrestart 0\njoinClient 2 0\nput 2 b 2\n"));
+        let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
+        assert!(trace.contains(r#""files":[["log",1]]"#), "{between}: the file was not renamed:\n{trace}");
+        let output = master(&["replay", &path], "");
+        assert_eq!((text(&output.stderr).as_str(), output.status.code()), ("", Some(0)), "{between}");
+    }
+}
+
+#[test]
+fn a_trace_that_breaks_off_passes_for_no_verdict_and_one_that_stopped_says_why() {
+    let (folder, path) = record("joinServer 0\njoinClient 1 0\nput 1 a 1\n");
+    let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
+    let broken = folder.path().join("broken.jsonl");
+    let without_end: String = trace.lines().take(8).map(|line| format!("{line}\n")).collect();
+    fs::write(&broken, without_end).expect("a file");
+    let output = master(&["replay", &broken.display().to_string()], "");
+    assert_eq!(output.status.code(), Some(5));
+    let remark = "\nthe trace is truncated: the rest of the run is missing\n";
+    assert!(text(&output.stdout).ends_with(remark), "{output:#?}");
+
+    let stopped = folder.path().join("stopped").display().to_string();
+    let run = master(&["--out", &stopped], "run \"sh tests/nodes/refuses.sh\"\njoinServer 0\n");
+    assert_eq!(run.status.code(), Some(3), "{run:#?}");
+    let output = master(&["replay", &stopped], "");
+    assert_eq!(output.status.code(), Some(0), "{output:#?}");
+    assert!(text(&output.stdout).contains("the run then stopped in a step that is not in the trace: s0 "));
+}
+
+#[test]
+fn a_node_that_hides_an_input_is_named_with_the_event() {
+    let (_folder, path) = record("run \"sh tests/nodes/tells_its_pid.sh\"\njoinServer 0\njoinServer 1\n");
+    let output = master(&["replay", &path], "");
+    let err = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{err}");
+    assert!(err.contains("s0 diverged at event ") && err.contains(": same input, different output; "), "{err}");
+    assert!(err.contains("\n  input:    {\"src\":\"master\",\"dest\":\"s0\""), "{err}");
+    assert!(err.contains("\n  recorded: ") && err.contains("\n  replayed: "), "{err}");
+}
+
+#[test]
+fn a_record_that_is_not_there_is_the_environments_failure() {
+    let output = master(&["replay", "/proc/none"], "");
+    assert_eq!(output.status.code(), Some(4));
+    assert!(text(&output.stderr).contains("could not read the trace /proc/none"), "{}", golden(&output));
+}
+
+/// The files in `tests/released` were written before traces and recordings named the revision of the protocols.
+#[test]
+fn what_a_release_has_recorded_is_done_again() {
+    for name in ["nominated-leader-is-deposed", "recording-of-a-server", "recording-of-a-client"] {
+        let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
+        assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");
+    }
+    let trace = include_str!("../released/nominated-leader-is-deposed.jsonl");
+    let revised = trace.replace(r#""protocol":"multi-paxos""#, r#""protocol":"multi-paxos","revision":"2""#);
+    assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "the trace needs no earlier rule");
+}
+
+#[test]
+fn a_trace_without_a_revision_is_replayed_under_the_one_that_matches() {
+    let folder = TempDir::new().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/golden/scripts/08d5ad4/repeated-prepare.txt");
+    let record = path("record");
+    fs::create_dir(&record).unwrap();
+    let request = serde_json::json!({"parent": std::process::id(), "revision": Revision::Initial});
+    fs::write(path("record/request.json"), request.to_string()).unwrap();
+    let run = master(&["--in-process", "--for-test", &record, script], "");
+    assert_eq!(run.status.code(), Some(0), "{}", golden(&run));
+    let trace = fs::read_to_string(path("record/trace.jsonl")).unwrap();
+    let replay_with = |revision: &str| {
+        fs::write(path("record/trace.jsonl"), trace.replace(r#","revision":"2""#, revision)).unwrap();
+        master(&["replay", &record], "").status.code()
+    };
+    assert_eq!(replay_with(r#","revision":"1""#), Some(1), "a revision that the trace names is binding");
+    assert_eq!(replay_with(""), Some(0));
+    let shown = master(&["show", &record, "--html", &path("run.html")], "");
+    assert!(shown.status.success() && !text(&shown.stderr).contains("warning"), "{}", golden(&shown));
+}

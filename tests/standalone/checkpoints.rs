@@ -1,0 +1,206 @@
+//! Servers whose old blocks are only on the disk: restarts, catching up, damage, recordings, and power failures.
+
+use std::fs::File;
+use std::path::Path;
+use std::process::{Command, Output};
+use std::{env, fs};
+
+use test_needs::needs;
+use test_series::one_of;
+
+use super::harness::{Cluster, Plan, ended, read_chain, under_both};
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::waiting::wait_until;
+
+const ALL_PROTOCOLS: [&str; 3] = ["multi-paxos", "raft", "gossip"];
+const OFTEN: [&str; 2] = ["--checkpoint-every", "4"];
+
+/// Puts `count` values of about `bytes` bytes under three keys.
+fn put(cluster: &Cluster, count: usize, bytes: usize) {
+    let padding = "x".repeat(bytes);
+    let lines: String = (1..=count).map(|number| format!("put k{} value-{number}-{padding}\n", number % 3)).collect();
+    assert_eq!(cluster.answers(1, &lines), vec!["success"; count]);
+}
+
+/// Changes the value of the fifth put in the log of a server that has left.
+fn damage(cluster: &Cluster, server: u32) {
+    let path = cluster.data(server).join("log");
+    let mut log = fs::read(&path).unwrap();
+    let at = log.windows(8).position(|bytes| bytes == b"value-5-").unwrap();
+    log[at] = b'V';
+    fs::write(path, log).unwrap();
+}
+
+/// Returns a single server's cluster with 60 blocks, and the printed chain. The server has left.
+fn single_server(protocol: &'static str) -> (Cluster, Vec<String>) {
+    let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
+    cluster.start_with(1, &OFTEN);
+    put(&cluster, 60, 0);
+    let chain = cluster.ask(1, "printBlockchain");
+    assert_eq!(read_chain(&chain).len(), 60);
+    cluster.leave(1);
+    (cluster, chain)
+}
+
+#[test]
+fn the_whole_chain_is_printed_after_a_restart_with_a_good_damaged_or_missing_checkpoint() {
+    for protocol in ALL_PROTOCOLS {
+        let (mut cluster, chain) = single_server(protocol);
+        let checkpoint = cluster.data(1).join("checkpoint");
+        for state in ["good", "damaged", "missing"] {
+            assert!(checkpoint.exists(), "{protocol}: there is none to be {state}");
+            match state {
+                "damaged" => fs::write(&checkpoint, "SBC1 and so on").unwrap(),
+                "missing" => fs::remove_file(&checkpoint).unwrap(),
+                _ => {}
+            }
+            cluster.start_with(1, &OFTEN);
+            wait_until("the last block is decided", || cluster.ask(1, "printBlockchain") == chain);
+            assert_eq!(cluster.ask(1, "printLog").len(), if protocol == "gossip" { 0 } else { 60 });
+            let warning = "warning: data/server-1/checkpoint: it is damaged, or has an unknown format; rebuilding the \
+                           checkpoint from the log";
+            cluster.server(1).wait_for_remark("restarted with the data on its disk");
+            assert_eq!(cluster.server(1).remarks().iter().any(|line| line == warning), state == "damaged");
+            cluster.leave(1);
+        }
+    }
+}
+
+#[test]
+fn a_damaged_old_block_ends_the_printed_chain_with_an_error() {
+    for protocol in ALL_PROTOCOLS {
+        let (cluster, chain) = single_server(protocol);
+        damage(&cluster, 1);
+        let output = ended(cluster.server_command(&["1"]), "printBlockchain\n");
+        let (printed, said) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+        assert_eq!(output.status.code(), Some(4), "{said}");
+        assert!(said.contains("error: data/server-1/log: block") && said.contains("damaged: the frame at"), "{said}");
+        let lines: Vec<_> = printed.lines().map(str::to_owned).collect();
+        assert!(lines.len() < 5 && chain.starts_with(&lines), "{printed}");
+    }
+}
+
+#[needs(linux)]
+#[test]
+fn a_chain_that_cannot_be_written_is_no_success() {
+    let (cluster, _) = single_server("raft");
+    fs::write(cluster.path("input"), "printBlockchain\n").unwrap();
+    let (input, full) = (File::open(cluster.path("input")).unwrap(), File::create("/dev/full").unwrap());
+    let output = cluster.server_command(&["1"]).stdin(input).stdout(full).output().unwrap();
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+}
+
+/// Returns a cluster whose server 3 is down, and has missed several pieces of a log that the others have only on disk.
+fn with_lagging_server(protocol: &'static str) -> Cluster {
+    let mut cluster = Cluster::planned(Plan::of(protocol));
+    for server in 1..=3 {
+        cluster.start_with(server, &OFTEN);
+    }
+    assert_eq!(cluster.answers(2, "put first 1\n"), ["success"]);
+    cluster.kill(3);
+    put(&cluster, 40, 20_000);
+    cluster.leave(1);
+    cluster.leave(2);
+    cluster
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_lagging_server_gets_old_blocks_from_the_disk_and_both_recordings_replay() {
+    under_both(|protocol| {
+        let mut cluster = with_lagging_server(protocol);
+        for server in 1..=3 {
+            cluster.start_with(server, &[&OFTEN[..], &["--record", &format!("{server}.jsonl")]].concat());
+        }
+        assert_eq!(cluster.answers(2, "put last 1\n"), ["success"]);
+        assert_eq!(cluster.equal_chains()[&3].len(), 42);
+        for server in 1..=3 {
+            cluster.leave(server);
+            let replay = master_in(&cluster.path("")).args(["replay", &format!("{server}.jsonl")]).output().unwrap();
+            assert!(replay.status.success() && golden(&replay).contains(" identically"), "{}", golden(&replay));
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_server_that_would_send_a_damaged_block_exits_and_another_one_sends_it() {
+    under_both(|protocol| {
+        let mut cluster = with_lagging_server(protocol);
+        damage(&cluster, 1);
+        cluster.start_with(1, &OFTEN);
+        cluster.start_with(3, &OFTEN);
+        let mut damaged = cluster.take(1);
+        assert_eq!(damaged.wait_until_it_leaves().1, Some(4));
+        damaged.wait_for_remark("damaged: the frame at offset");
+        cluster.start_with(2, &OFTEN);
+        assert_eq!(cluster.answers(2, "put last 1\n"), ["success"]);
+        assert_eq!(cluster.equal_chains()[&3].len(), 42);
+    });
+}
+
+/// Runs `master` on a script of `examples/stores`. `skipped_sync` is the end of the path of a file whose syncs are left out.
+fn run_example(name: &str, arguments: &[&str], skipped_sync: Option<&str>) -> Output {
+    let (directory, root) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    for file in ["cluster", name] {
+        fs::copy(root.join("examples/stores").join(file), directory.path().join(file)).unwrap();
+    }
+    let compile = |options: &[&str], source: &str| {
+        assert!(
+            Command::new("cc").args(options).arg(root.join(source)).current_dir(&directory).status().unwrap().success()
+        );
+    };
+    compile(&["-o", "adapter"], "examples/stores/adapter.c");
+    if let Some(file) = skipped_sync {
+        compile(&["-shared", "-fPIC", "-o", "plant.so"], "tests/standalone/skips_sync.c");
+        let script = fs::read_to_string(directory.path().join(name)).unwrap();
+        let planted = format!("run \"env LD_PRELOAD=./plant.so SKIP_SYNC_OF={file} server");
+        fs::write(directory.path().join(name), script.replace("run \"server", &planted)).unwrap();
+    }
+    let path = Path::new(env!("CARGO_BIN_EXE_server")).parent().unwrap().display();
+    let mut master = master_in(directory.path());
+    Run::begin(master.env("PATH", format!("{path}:{}", env::var("PATH").unwrap())).args(arguments).arg(name), "").end()
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn no_crash_point_loses_a_write_or_damages_the_checkpoint() {
+    for protocol in ALL_PROTOCOLS {
+        let (set, shard) = (format!("protocol={protocol}"), format!("1/{}", one_of(23)));
+        let output = run_example("crashes.txt", &["crashes", "--torn", "--set", &set, "--shard", &shard], None);
+        assert!(output.status.success(), "{}", golden(&output));
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_missing_sync_of_the_log_or_of_the_checkpoint_is_found() {
+    for (file, symptom) in [("/log", "durable: not valid"), ("/checkpoint.new", "rebuilding")] {
+        let output = run_example("crashes.txt", &[], Some(file));
+        assert!(output.status.code() == Some(1) && golden(&output).contains(symptom), "{}", golden(&output));
+    }
+}
+
+/// A killed server may have left a frame unsynced. With a second one after it, a power failure could leave a gap.
+#[needs(cc, ptrace)]
+#[test]
+fn a_server_syncs_its_log_before_it_appends_to_it() {
+    let output = golden(&run_example("crashes.txt", &["show", "--syscalls", "--type", "fdatasync,pwrite64"], None));
+    let (_, restart) = output.split_once("s1 restarted").unwrap_or_else(|| panic!("{output}"));
+    let first = restart.lines().find(|line| line.contains("/store/log>"));
+    assert!(first.is_some_and(|line| line.contains("fdatasync(")), "{restart}");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_search_finds_no_lost_write() {
+    for (protocol, workload) in [("multi-paxos", "register"), ("raft", "register"), ("gossip", "durable")] {
+        let (protocol, workload) = (format!("protocol={protocol}"), format!("workload={workload}"));
+        let search = ["explore", "--faults", "survivable", "--seeds", "1..2", "--set", &protocol, "--set", &workload];
+        let output = run_example("search.txt", &[&search[..], &["--script"]].concat(), None);
+        assert!(output.status.success(), "{}", golden(&output));
+    }
+}
