@@ -32,8 +32,10 @@ fn run(command: &str, directory: &Path) -> String {
 fn the_commands_print_what_the_readme_shows() {
     let directory = tempfile::tempdir().unwrap();
     let sessions = sessions();
-    let (_, input) = sessions.iter().find(|(command, _)| *command == "cat input.txt").unwrap();
-    fs::write(directory.path().join("input.txt"), input).unwrap();
+    for name in ["input.txt", "minority.txt"] {
+        let (_, script) = sessions.iter().find(|(command, _)| *command == format!("cat {name}")).unwrap();
+        fs::write(directory.path().join(name), script).unwrap();
+    }
     fs::create_dir(directory.path().join("scripts")).unwrap();
     fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT), directory.path().join(SCRIPT)).unwrap();
     for (command, expected) in sessions {
