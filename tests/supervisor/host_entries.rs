@@ -1,6 +1,7 @@
 //! Tests that the host's entries in a node's private directories have their real types, and that the originals are safe.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
@@ -158,7 +159,7 @@ for to in $2 /tmp /run; do
     echo changed > $copy/top; rm $copy/a/b/c/d/e/deep
   done
 done
-mkdir /tmp/own-d; cp -r $1 /tmp/own-d; cp -r $1 /tmp/own-d
+mkdir /tmp/own-d; cp -r $1 /tmp/own-d; cp -r $1/. /tmp/own-d/${1##*/}
 cp -r $2/own-r /tmp/own-c; echo again > /tmp/own-c/top; grep -q changed $2/own-r/top
 mv $1 $2/own-m; echo changed > $2/own-m/top
 ";
@@ -210,4 +211,86 @@ fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
         assert!(output.status.success(), "{}", golden(&output));
         assert_eq!(in_project(DESCRIBE), original);
     }
+}
+
+/// Lines of the shell that must succeed, and leave the original of the directory `$1` as it is. `$2` is a free name.
+const OPERATIONS: [&str; 7] = [
+    "rm -rf $1; test ! -e $1",
+    "rm -rf $1/ 2> $2 || grep -q 'not permitted' $2",
+    "find $1/ -type f -delete 2> $2 || grep -q 'not permitted' $2",
+    "echo new > $1/own; rm $1/own",
+    "mv $1 $1.new; test ! -e $1; echo changed | tee $1.new/top $1.new/.hidden/top; rm -r $1.new/",
+    "cp -r $1 $2; test ! -L $2; echo changed | tee $2/top $2/.hidden/top; rm -r $2/",
+    "cp -a $1 $2; tar -cPf $2.tar $2; echo changed > $2/top; rm -r $2; tar -xPf $2.tar; grep -q one $2/top",
+];
+
+fn shell_in(directory: &Path, lines: &str) -> String {
+    let output = Command::new("sh").args(["-ec", lines]).current_dir(directory).output().unwrap();
+    assert!(output.status.success(), "{}", golden(&output));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Applies each operation to a directory of each kind, in one run. A kind is the beginning of a path.
+fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds: &[&str]) {
+    let project = tempfile::tempdir().unwrap();
+    let describe = "find . | sort; cat top .hidden/top";
+    let mut script = vec![format!("run \"sleep 1000\" network=ip folder={folder}\ncluster servers=1\n")];
+    let mut originals = Vec::new();
+    for (number, operation) in OPERATIONS.iter().enumerate() {
+        fs::write(project.path().join(format!("{number}.sh")), operation).unwrap();
+        for kind in kinds {
+            let (parent, prefix) = kind.rsplit_once('/').unwrap();
+            // A name that merely ends in "lock" is no lock.
+            let original = tempfile::Builder::new()
+                .prefix(prefix)
+                .suffix("block")
+                .tempdir_in(project.path().join(parent))
+                .unwrap();
+            shell_in(original.path(), "mkdir -p .hidden/a/b/c/d/e/f; echo one | tee top .hidden/top");
+            let name = original.path().file_name().unwrap().display();
+            script.push(format!("exec s1 \"sh -e {number}.sh {parent}/{name} {{data}}/own{name}\"\n"));
+            originals.push((shell_in(original.path(), describe), original, operation));
+        }
+    }
+    let mut master = host.map_or_else(|| master_in(project.path()), |host| master_on(host, project.path()));
+    let output = Run::begin(master.args(["--time", time]), script.concat()).end();
+    assert!(output.status.success(), "{host:?}: {}", golden(&output));
+    for (before, original, operation) in originals {
+        assert_eq!(shell_in(original.path(), describe), before, "{host:?}, {original:?}: {operation}");
+    }
+}
+
+#[needs(cc, tar, ptrace)]
+#[test]
+fn no_operation_harms_an_original_in_virtual_time() {
+    for host in [None, Some("docker")] {
+        assert_originals_survive(host, "virtual", "{copy}", &["/tmp/seed", "/dev/shm/seed", "./.seed", "./seed"]);
+    }
+}
+
+#[needs(tar, namespaces, tun)]
+#[test]
+fn no_operation_harms_an_original_in_real_time() {
+    assert_originals_survive(None, "wall", ".", &["/tmp/seed", "/dev/shm/seed"]);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_crash_undoes_copies_and_removals_of_shared_entries_but_keeps_output() {
+    let project = tempfile::tempdir().unwrap();
+    shell_in(project.path(), "mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
+    let script = format!(
+        r#"run "sleep 1000" network=ip folder={{copy}}
+cluster servers=1
+exec s1 "sh -ec 'ln -s {}/.out logs; echo result > logs/r; cp -r .seed db; sync'"
+exec s1 "sh -ec 'echo new > db/wal; cp -r db checkpoint; sync .; rm -r .seed/*; test ! -e .seed/a'"
+crash s1
+restart s1
+exec s1 "sh -ec 'test ! -s checkpoint/wal; grep one db/relative; grep one .seed/a/top; rm -r .seed/'"
+"#,
+        project.path().display()
+    );
+    let output = Run::begin(&mut master_in(project.path()), script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+    assert_eq!(shell_in(project.path(), "cat .out/r .seed/a/top"), "result\none\n");
 }

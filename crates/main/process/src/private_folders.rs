@@ -51,7 +51,6 @@ impl PrivateFolders<'_> {
                 hosts,
                 output_directory,
                 project_directory,
-                copied_project: _,
                 working_directory,
                 access,
             } = network;

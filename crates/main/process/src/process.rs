@@ -608,7 +608,6 @@ impl Processes {
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),
             project_directory: self.prepare_project(name, program)?,
-            copied_project: self.copied_project(program),
             working_directory: None,
             access: None,
         };
@@ -719,14 +718,6 @@ impl Processes {
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
-    }
-
-    /// Returns the directory into which the links in a node's copy of the project lead. A confined program has no links.
-    fn copied_project(&self, program: &NodeSpec) -> Option<RawPath> {
-        if self.confinement.is_some() || !matches!(program.folder, WorkingDirectory::Copy(_)) {
-            return None;
-        }
-        Path::new(".").canonicalize().ok().map(RawPath::from)
     }
 
     fn keep_directories(&mut self, node: NodeName, private: [OwnedFd; 3]) {

@@ -8,12 +8,16 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::is_linked_in_project;
+use splitbrain_container::marked_target;
 use splitbrain_os::fixed_modes;
 
 /// The limits of a copy. Each node of each run gets one.
 const MAX_ENTRIES: u64 = 10_000;
 const MAX_BYTES: u64 = 100 << 20;
+/// A larger executable file is linked.
+const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
+/// The entries that mark a Python or conda environment, a cache such as Cargo's `target`, and the record of a run.
+const MARKERS: [&str; 4] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", "trace.jsonl"];
 
 /// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
 ///
@@ -81,7 +85,7 @@ impl ProjectCopy {
         if file.is_symlink() {
             symlink(self.target_in_copy(from)?, to)
         } else if is_linked_in_project(from, file) || !can_be_copied(from, file) {
-            symlink(from, to)
+            symlink(marked_target(from), to)
         } else if file.is_dir() {
             fixed_modes::create_dir_all(to)?;
             self.directory(from, to)
@@ -93,6 +97,18 @@ impl ProjectCopy {
             copy_file(from, file, to)
         }
     }
+}
+
+/// Returns whether a node's copy of the project links a file, because it is usually large and only read: a hidden
+/// directory such as `.git`, installed packages, a directory with a marker, or a large program.
+fn is_linked_in_project(path: &Path, file: &Metadata) -> bool {
+    if !file.is_dir() {
+        return file.is_file() && is_executable(file) && file.len() > MAX_EXECUTABLE_BYTES;
+    }
+    let name = path.file_name().unwrap_or_default();
+    name.as_encoded_bytes().starts_with(b".")
+        || name == "node_modules"
+        || MARKERS.iter().any(|marker| path.join(marker).exists())
 }
 
 fn can_be_copied(path: &Path, file: &Metadata) -> bool {

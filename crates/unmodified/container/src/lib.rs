@@ -8,7 +8,6 @@
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
-//! - `linked_originals.rs` has the user's files that a node reaches through links, and makes private copies of them.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
@@ -21,7 +20,6 @@ pub mod debug_link;
 mod descriptors;
 mod emulated_mounts;
 mod guard;
-mod linked_originals;
 #[cfg(target_os = "linux")]
 mod linux;
 mod name_server;
@@ -42,14 +40,14 @@ pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
 pub use emulated_mounts::EmulatedMounts;
 pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started};
-pub use linked_originals::{PrivateCopies, is_linked_in_project};
 #[cfg(target_os = "linux")]
 pub use linux::*;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;
 pub use private_folders::{
-    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_link_target, leads_to_machine, path_outside_node,
+    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_link_target, leads_to_machine, marked_target,
+    path_outside_node,
 };
 pub use process_tree::{Orphans, follow_parent};
 pub use program_variables::{escape_variable, program_variable, unescape_variables};

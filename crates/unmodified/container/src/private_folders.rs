@@ -7,8 +7,7 @@
 //! sockets.
 //!
 //! A link costs one syscall, and removing it cannot harm the original, which is not true of a mount. A supervisor shows
-//! the originals in place of the links. Without one, a program that copies a link gets a link to a
-//! [copy of the original](crate::linked_originals).
+//! the originals in place of the links. Without one, `linux/host_links.rs` protects the originals.
 //!
 //! Deliberately missing: privacy of what is linked. A node that writes to a file which was in `/tmp` before the run
 //! changes that file, as it does everywhere else on the host.
@@ -24,6 +23,9 @@ use crate::config::RawPath;
 
 /// Where a node finds the directories of the host that the private ones cover.
 pub(super) const MACHINE: &str = "/run/splitbrain";
+
+/// A spelling of the root directory that tells our links from those that programs make.
+const MARK: &str = "/.//./.";
 
 /// A second name of [`MACHINE`] in real time. Only our links use it, because `realpath` resolves it.
 pub(super) const MACHINE_ALIAS: &str = "/run/splitbrain/host";
@@ -57,7 +59,7 @@ fn is_state_of_programs(entry: &DirEntry) -> bool {
     let name = entry.file_name();
     let name = name.to_string_lossy();
     // Locks of servers and X displays, the directory of X sockets, and statistics of Java processes by their ids.
-    name.ends_with("lock")
+    name.rsplit(|character: char| !character.is_alphabetic()).next() == Some("lock")
         || name.ends_with("-unix")
         || name.starts_with("hsperfdata_")
         || entry.file_type().is_ok_and(|kind| kind.is_socket() || kind.is_fifo())
@@ -100,7 +102,7 @@ pub fn path_outside_node(path: &Path, nodes: &Path, project: &Path) -> PathBuf {
 /// How the links to the host's entries name their targets.
 #[derive(Clone, Copy)]
 pub(super) enum LinkStyle {
-    /// For a supervised node, which never sees the links. A `.` in the target tells them from those that programs make.
+    /// For a supervised node, which never sees the links. See [`marked_target`].
     Marked,
     /// For a node in real time. Where copies of the link cannot be intercepted, at least one in a deeper directory, such
     /// as `{data}`, does not lead to the user's files.
@@ -111,7 +113,7 @@ impl LinkStyle {
     fn target(self, folder: &Path, name: &OsStr) -> PathBuf {
         let directory = host_directory_of(folder);
         match self {
-            Self::Marked => directory.join(".").join(name),
+            Self::Marked => marked_target(&directory.join(name)),
             Self::Relative => {
                 let to_root = folder.iter().skip(1).map(|_| OsStr::new(".."));
                 let alias = Path::new(MACHINE_ALIAS).iter().skip(1);
@@ -130,12 +132,17 @@ pub(super) fn original_of_relative_link(target: &Path) -> Option<PathBuf> {
     (directory.parent()? == Path::new(MACHINE_ALIAS)).then_some(absolute)
 }
 
+/// Returns the target for a symbolic link in whose place a supervisor shows the original, which has an absolute path.
+#[must_use]
+pub fn marked_target(original: &Path) -> PathBuf {
+    Path::new(MARK).join(original.strip_prefix("/").unwrap_or(original))
+}
+
 /// Returns the target of the symbolic link at a path, if that stands for an entry of the host in a supervised node.
 #[must_use]
 pub fn host_link_target(path: &Path) -> Option<PathBuf> {
     let target = fs::read_link(path).ok()?;
-    let below = target.as_os_str().as_bytes().strip_prefix(MACHINE.as_bytes())?;
-    let is_marked = below.split(|byte| *byte == b'/').nth(2) == Some(b".");
+    let is_marked = target.as_os_str().as_bytes().starts_with(MARK.as_bytes());
     is_marked.then_some(target)
 }
 

@@ -73,8 +73,6 @@ pub struct NetworkConfig {
     pub output_directory: RawPath,
     /// Where the program and commands start: another path of the master's working directory, or a copy of it.
     pub project_directory: Option<RawPath>,
-    /// The master's working directory, if the node has a copy of it with links to some originals.
-    pub copied_project: Option<RawPath>,
     /// The program's working directory, if that is not the master's.
     pub working_directory: Option<RawPath>,
     /// How requests of workloads reach the program.

@@ -5,7 +5,8 @@
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
-//! - `link_copies.rs` keeps a node in real time from copying a link to the user's files. `bpf.rs` has the parts of filters.
+//! - `host_links.rs` protects the user's files from a node in real time, and copies them with `tree_copy.rs`.
+//! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
 mod bpf;
@@ -13,14 +14,15 @@ mod capabilities;
 mod executable;
 mod guard;
 mod host_errors;
+mod host_links;
 mod ipc_keys;
-mod link_copies;
 mod mounts;
 mod namespaces;
 mod probes;
 mod relay;
 mod sandbox;
 mod socket_filter;
+mod tree_copy;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use executable::{Executable, is_foreign_program, program_paths};

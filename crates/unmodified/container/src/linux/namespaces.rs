@@ -40,7 +40,7 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, refusal, while_trying};
-use crate::linux::link_copies::{forward_link_creations, serve_link_copies};
+use crate::linux::host_links::{forward_name_changes, serve_name_changes};
 use crate::linux::mounts::mount_private_folders;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
@@ -331,7 +331,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
-    serve_link_copies()?;
+    serve_name_changes()?;
     guard.write_all(&MOUNTED)?;
     confine_to_node()?;
     let Some((program, arguments)) = words.split_first() else {
@@ -406,7 +406,7 @@ pub const WENT_INTO_BACKGROUND: &str =
 fn confine_to_node() -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
     restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
-    forward_link_creations().map_err(while_trying("install the filter for symbolic links"))
+    forward_name_changes().map_err(while_trying("install the filter for symbolic links"))
 }
 
 /// Runs a command in the namespaces of the node whose first process is `first`, and in the directory `folder`. Returns

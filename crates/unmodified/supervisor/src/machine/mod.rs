@@ -5,8 +5,7 @@
 //! | `limits.rs` | resource limits |
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
-//! | `host_entries/` | the host's entries in the private directories |
-//! | `project_links.rs` | copies of the links in a node's copy of the project |
+//! | `host_entries/` | the host's entries in the private directories and in the copy of the project |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
@@ -27,7 +26,6 @@ pub mod limits;
 pub mod mounts;
 pub mod paths;
 mod process_files;
-mod project_links;
 pub mod sparse_files;
 mod substitutes;
 mod system_files;

@@ -116,6 +116,13 @@ impl Supervisor {
         if let (LastLink::Keep, PathTarget::Host(path)) = (last_link, &mut target) {
             self.look_through_host_link(tid, dirfd, syscall.number(), path);
         }
+        if let PathTarget::Host(path) = &mut target
+            && path.given == b".."
+            && let Some(parent) = self.host_entries.parent_of_link_to(fd_link(tid, dirfd).as_ref())
+        {
+            // `find` and `rm -r` leave a deep tree through `..`, and check that they are back where they came from.
+            self.translate(tid, path, self.path_in_node(parent));
+        }
         if let (Some(namespaces), PathTarget::Host(path)) = (&mut self.namespaces, &mut target)
             && let Some(mut resolved) = path.resolved.take()
         {
@@ -145,10 +152,15 @@ impl Supervisor {
         }
         // With a slash at the end, the kernel follows the link itself.
         if !has_slash {
-            path.resolved = self.resolve_mounts(tid, dirfd, entry.in_node.as_os_str().as_bytes(), LastLink::Keep);
-            path.for_supervisor = path.resolved.as_ref().map_or(entry.in_node, |resolved| resolved.on_host.clone());
-            path.is_translated = true;
+            self.translate(tid, path, entry.in_node);
         }
+    }
+
+    /// Lets a path lead to an absolute path of the node.
+    fn translate(&self, tid: Tid, path: &mut HostPath, in_node: PathBuf) {
+        path.resolved = self.resolve_mounts(tid, Fd::CWD, in_node.as_os_str().as_bytes(), LastLink::Keep);
+        path.for_supervisor = path.resolved.as_ref().map_or(in_node, |resolved| resolved.on_host.clone());
+        path.is_translated = true;
     }
 
     pub fn locate_path(

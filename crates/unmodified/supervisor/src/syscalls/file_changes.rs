@@ -10,7 +10,7 @@ use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Timespec, Timeval};
 use crate::action::SyscallAction::Return;
-use crate::action::{Handled, errno_of, on_success, rewrite};
+use crate::action::{Handled, on_success, rewrite};
 use crate::arch;
 use crate::ids::Tid;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
@@ -35,7 +35,6 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
         supervisor.note_new_entry(&path);
-        supervisor.redirect_created_link(&path.for_supervisor).map_err(errno_of)?;
         Ok(result)
     })
 }
@@ -86,6 +85,10 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
     let (file, replaced) = (old.metadata().ok(), new.metadata().ok());
     let parents = [if is_link { None } else { old.parent_metadata() }, new.parent_metadata()];
     let (from, to) = (&old.for_supervisor, &new.for_supervisor);
+    if !is_link && (supervisor.has_host_entries(from) || is_exchange && supervisor.has_host_entries(to)) {
+        // Writes below the new name would change the user's files. After this error, `mv` makes a copy.
+        return Err(Errno::XDEV);
+    }
     let change = supervisor.begin_name_change(match (is_link, is_exchange) {
         (true, _) => FileChange::Link(to),
         (false, true) => FileChange::Exchange(from, to),
@@ -116,7 +119,6 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         }
         supervisor.note_directories_changed(&parents);
         supervisor.note_outside_name(&new.for_supervisor);
-        supervisor.redirect_renamed_link(&new.for_supervisor).map_err(errno_of)?;
         Ok(result)
     })
 }

@@ -1,4 +1,5 @@
-//! The host's entries in a node's `/tmp` and `/dev/shm`. They are symbolic links, but programs see the originals.
+//! The host's entries in a node's `/tmp`, `/dev/shm` and copy of the project. They are symbolic links, but programs see
+//! the originals. The links cannot be renamed, so a new name never leads to the user's files.
 //!
 //! A program that finds a directory there may descend into it and remove everything, as `rm -r` does. That must not
 //! destroy the user's files. So once a node has *inspected* a directory, by a lookup that does not follow links, it
@@ -15,9 +16,9 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
-use splitbrain_container::host_link_target;
+use splitbrain_container::{FOLDER_OF_NODES, host_link_target};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_disk::HostInode;
+use splitbrain_disk::{FileChange, HostInode};
 
 use crate::action::errno_of;
 use crate::machine::host_entries::state::{HostEntry, in_real_directory};
@@ -35,6 +36,11 @@ impl Supervisor {
         Some(HostEntry { in_node, on_host, metadata })
     }
 
+    /// Returns whether an entry of the host is at or below a path.
+    pub fn has_host_entries(&self, path: &Path) -> bool {
+        self.network.is_some() && !host_links_in(path.components().as_path()).is_empty()
+    }
+
     /// Removes an entry of the host from the node's view. Returns `None` if the kernel has to execute the removal.
     pub fn remove_host_entry(&mut self, path: &Path, wants_directory: bool) -> Option<Result<(), Errno>> {
         // This drops a slash at the end.
@@ -42,6 +48,7 @@ impl Supervisor {
         if self.host_entry_at(entry).is_some_and(|original| original.metadata.is_dir()) {
             return Some(self.remove_private(entry, wants_directory));
         }
+        self.inspect_project_links();
         let (link, below) = self.protecting_link(entry)?;
         Some(self.unfold_down_to(link, &below).and_then(|private| self.remove_private(&private, wants_directory)))
     }
@@ -60,9 +67,25 @@ impl Supervisor {
             return;
         }
         entries.has_warned = true;
-        let message = "a node has removed some of your files from a directory in /tmp or /dev/shm, and then added others; \
+        let message = "a node has removed some of your files from a directory in /tmp, /dev/shm or its copy of the \
+                       project, and then added others; \
                        all these changes are private to the node, so empty the directory before the run";
         entries.unreported_gap = Some(Gap::warning(GapKind::Other, message));
+    }
+
+    /// Counts the links in the copy of the project as inspected. Unlike those in `/tmp` they are listed with their types,
+    /// so a program can descend into them without a lookup.
+    fn inspect_project_links(&mut self) {
+        if std::mem::replace(&mut self.host_entries.has_project_links, true) {
+            return;
+        }
+        let project = self.network.as_ref().and_then(|network| network.config.project_directory.as_ref());
+        let Some(copy) = project.filter(|project| project.starts_with(FOLDER_OF_NODES)) else { return };
+        for link in host_links_in(&self.path_on_host(copy, LastLink::Follow)) {
+            if let Some(original) = self.host_entry_at(&link).and_then(|entry| entry.on_host.canonicalize().ok()) {
+                self.host_entries.inspected.insert(original, link);
+            }
+        }
     }
 
     fn is_own_file(&self, file: &Metadata) -> bool {
@@ -76,6 +99,10 @@ impl Supervisor {
             return None;
         }
         let entry = in_real_directory(entry)?;
+        // The run's own directory may be inside a linked one, such as `target`.
+        if entry.starts_with(self.path_on_host(FOLDER_OF_NODES.as_ref(), LastLink::Follow)) {
+            return None;
+        }
         let is_own = self.is_own_file(&entry.symlink_metadata().ok()?);
         let mut found = None;
         for (link, below) in self.host_entries.inspected_above(&entry) {
@@ -110,13 +137,16 @@ impl Supervisor {
         fs::create_dir(link)?;
         for entry in entries {
             let name = entry?.file_name();
-            symlink(original.in_node.join(&name), link.join(name))?;
+            symlink(original.in_node.join(&name), link.join(&name))?;
+            // The disk may know the inode as that of a deleted file.
+            self.note_unnamed_file(&link.join(name).symlink_metadata()?);
         }
         fs::set_permissions(link, Permissions::from_mode(original.metadata.mode() | 0o700))?;
         // Only root can keep another owner.
         let _ = chown(link, Some(original.metadata.uid()), Some(original.metadata.gid()));
         let directory = link.symlink_metadata()?;
         let parent = link.parent().and_then(|parent| parent.metadata().ok());
+        self.note_unnamed_file(&directory);
         self.note_created(HostInode::of(&directory));
         self.inodes.inherit_mount(&directory, parent.as_ref());
         self.host_entries.unfolded.insert(HostInode::of(&directory));
@@ -135,10 +165,28 @@ impl Supervisor {
             (true, true) if original.is_some_and(has_entries) => return Err(Errno::NOTEMPTY),
             _ => {}
         }
+        let change = self.begin_name_change(FileChange::Remove(path))?;
         let removed = if entry.is_dir() { fs::remove_dir(path) } else { fs::remove_file(path) };
         removed.map_err(errno_of)?;
+        self.finish_change(change);
         self.host_entries.unfolded.remove(&HostInode::of(&entry));
         self.note_unlinked(&entry);
         Ok(())
     }
+}
+
+/// Returns the links at or below a path that stand for entries of the host.
+fn host_links_in(root: &Path) -> Vec<PathBuf> {
+    let Ok(file) = root.symlink_metadata() else { return Vec::new() };
+    let mut links = Vec::new();
+    let mut unvisited = vec![(root.to_owned(), file.file_type())];
+    while let Some((path, kind)) = unvisited.pop() {
+        if kind.is_dir() {
+            let entries = fs::read_dir(path).into_iter().flatten().flatten();
+            unvisited.extend(entries.filter_map(|entry| Some((entry.path(), entry.file_type().ok()?))));
+        } else if kind.is_symlink() && host_link_target(&path).is_some() {
+            links.push(path);
+        }
+    }
+    links
 }

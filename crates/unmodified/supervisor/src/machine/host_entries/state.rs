@@ -16,6 +16,10 @@ use crate::namespaces::path_map::LastLink;
 pub struct HostEntries {
     /// The link to each inspected directory, by the path of the original.
     pub(super) inspected: BTreeMap<PathBuf, PathBuf>,
+    /// Whether `inspected` has the links in the copy of the project.
+    pub(super) has_project_links: bool,
+    /// The link through which a program has last looked at a directory, by the path of the original.
+    visited: BTreeMap<PathBuf, PathBuf>,
     /// The last lookup, if it was an inspection. It counts only if the next one is no part of a `realpath`.
     latest: Option<Inspection>,
     pub(super) unfolded: BTreeSet<HostInode>,
@@ -60,8 +64,15 @@ impl HostEntries {
         if entry.metadata.is_dir()
             && let (Ok(original), Some(link)) = (entry.on_host.canonicalize(), in_real_directory(link))
         {
+            self.visited.insert(original.clone(), link.clone());
             self.latest = Some(Inspection { given: given.to_vec(), original, link });
         }
+    }
+
+    /// Returns the private directory in which the node has found a directory of the host.
+    pub fn parent_of_link_to(&self, directory: &Path) -> Option<PathBuf> {
+        let link = self.visited.get(&directory.canonicalize().ok()?)?;
+        link.parent().map(Path::to_owned)
     }
 
     /// Notes that an inode now belongs to a new file.

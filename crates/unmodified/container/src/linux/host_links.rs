@@ -1,0 +1,200 @@
+//! Protects the user's files from a node in real time, which sees the host's entries as symbolic links.
+//!
+//! - Copying such a link, as `cp -r` does, copies the original. Otherwise writes to the supposed copy would change it.
+//! - Renaming such a link fails with `EXDEV`, so `mv` copies it.
+//! - Removing a file behind such a link fails with `EPERM`, if the file is older than the node.
+//!
+//! No supervisor sees the syscalls of such a node. So a seccomp filter stops these calls, and threads of the node's first
+//! process decide each. The program and each command have their own filter, and send its listener to that process.
+//!
+//! Deliberately missing: 32-bit programs, and hosts that allow no listener, because an outer container has one.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::fd::AsFd as _;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, lchown};
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use std::{io, thread};
+
+use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::signal::{SigSet, SigmaskHow};
+use rustix::thread::CapabilitySet;
+use splitbrain_sys::arch;
+use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
+
+use crate::descriptors::{receive_descriptors, send_descriptors};
+use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+use crate::linux::tree_copy::copy_tree;
+use crate::private_folders::{MACHINE_ALIAS, host_directory_of, original_of_relative_link};
+
+/// The abstract Unix socket of the first process, in the node's network namespace.
+const SOCKET_NAME: &str = "splitbrain-links";
+
+const STOPPED_SYSCALLS: [i64; 8] = [
+    arch::SYS_symlink,
+    libc::SYS_symlinkat,
+    arch::SYS_unlink,
+    arch::SYS_rmdir,
+    libc::SYS_unlinkat,
+    arch::SYS_rename,
+    libc::SYS_renameat,
+    libc::SYS_renameat2,
+];
+
+/// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
+pub(super) fn serve_name_changes() -> io::Result<()> {
+    let socket = UnixListener::bind_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
+    // The main thread waits for SIGCHLD, so no other may take it.
+    let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+    let started = thread::Builder::new().spawn(move || accept_listeners(&socket));
+    mask.thread_set_mask()?;
+    started.map(drop)
+}
+
+/// Lets the node's first process decide the [`STOPPED_SYSCALLS`] of this thread, and of all programs that it starts.
+pub(super) fn forward_name_changes() -> io::Result<()> {
+    let socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
+    match SyscallListener::install(&filter()) {
+        Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
+        // The node can run without the filter, and node-files.md says what it then lacks.
+        Err(error) if error.raw_os_error() == Some(libc::EBUSY) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn filter() -> Vec<libc::sock_filter> {
+    let stop = [instruction(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF)];
+    let stops = STOPPED_SYSCALLS.map(|number| if_equal(number as u32, &stop)).concat();
+    let program = [load(ABI), if_equal(I386, &allow()), if_equal(ARM, &allow()), load(NUMBER), stops, allow()].concat();
+    program.iter().map(|it| libc::sock_filter { code: it.code, jt: it.jt, jf: it.jf, k: it.k }).collect()
+}
+
+fn accept_listeners(socket: &UnixListener) -> io::Result<()> {
+    // Commands are no descendants of this process, so Yama would not let it read their memory.
+    keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::SYS_PTRACE)?;
+    for connection in socket.incoming().flatten() {
+        // Without a thread the listener is closed, and a stopped syscall fails instead of waiting.
+        let _ = thread::Builder::new().spawn(move || serve(&connection));
+    }
+    Ok(())
+}
+
+/// Decides the syscalls of one filter, until no process has that filter any more.
+fn serve(connection: &UnixStream) -> io::Result<()> {
+    let (_, mut files) = receive_descriptors(connection, &mut [0])?;
+    let Some(listener) = files.pop().map(SyscallListener::from) else { return Ok(()) };
+    loop {
+        let mut polled = [PollFd::new(listener.as_fd(), PollFlags::POLLIN)];
+        match poll(&mut polled, PollTimeout::NONE) {
+            Err(nix::Error::EINTR) => continue,
+            result => result?,
+        };
+        if polled[0].revents().is_some_and(|events| events.contains(PollFlags::POLLHUP)) {
+            return Ok(());
+        }
+        // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
+        if let Ok(syscall) = listener.receive() {
+            let _ = listener.reply(&syscall, decide(&syscall).unwrap_or(SyscallReply::Execute));
+        }
+    }
+}
+
+/// Returns `None` if the syscall does not concern the host's entries.
+fn decide(syscall: &StoppedSyscall) -> Option<SyscallReply> {
+    let process = PathBuf::from(format!("/proc/{}", syscall.tid));
+    let memory = File::open(process.join("mem")).ok()?;
+    let caller = Caller { syscall, process, memory };
+    let is_exchange = syscall.number == libc::SYS_renameat2 && syscall.args[4] as u32 & libc::RENAME_EXCHANGE != 0;
+    match syscall.number {
+        arch::SYS_symlink => decide_link(&caller, &caller.path(None, 1)?),
+        libc::SYS_symlinkat => decide_link(&caller, &caller.path(Some(1), 2)?),
+        arch::SYS_unlink | arch::SYS_rmdir => decide_removal(&caller.path(None, 0)?),
+        libc::SYS_unlinkat => decide_removal(&caller.path(Some(0), 1)?),
+        arch::SYS_rename => decide_rename(&caller.path(None, 0)?),
+        _ if is_exchange => decide_rename(&caller.path(Some(0), 1)?).or(decide_rename(&caller.path(Some(2), 3)?)),
+        _ => decide_rename(&caller.path(Some(0), 1)?),
+    }
+}
+
+fn decide_link(caller: &Caller<'_>, link: &Path) -> Option<SyscallReply> {
+    let original = original_of_relative_link(&caller.text(0)?)?;
+    let owner = fs::metadata(&caller.process).ok()?;
+    let mut give_to_owner = |path: &Path| {
+        // Only root's programs can have switched to another user.
+        let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
+    };
+    Some(match copy_tree(&original, link, &mut give_to_owner) {
+        Ok(()) => SyscallReply::Succeed,
+        Err(error) => SyscallReply::Fail(error.raw_os_error().unwrap_or(libc::EIO)),
+    })
+}
+
+fn decide_rename(entry: &Path) -> Option<SyscallReply> {
+    original_of_relative_link(&fs::read_link(entry).ok()?)?;
+    Some(SyscallReply::Fail(libc::EXDEV))
+}
+
+fn decide_removal(entry: &Path) -> Option<SyscallReply> {
+    let entry = entry.parent()?.canonicalize().ok()?.join(entry.file_name()?);
+    let mut covered = ["/tmp", "/dev/shm"].map(Path::new).into_iter();
+    let original = covered.find_map(|it| Some(it.join(entry.strip_prefix(host_directory_of(it)).ok()?)))?;
+    let file = entry.symlink_metadata().ok()?;
+    let birth = file.created().or_else(|_| file.modified()).ok()?;
+    // Nodes may share a directory of the host, and must then be able to remove their own files from it.
+    if first_start().is_ok_and(|start| birth >= start) {
+        return None;
+    }
+    // The error code alone would not tell the user why.
+    let _ = writeln!(
+        io::stderr(),
+        "splitbrain: a node may not remove your {}; remove it before the run",
+        original.display()
+    );
+    Some(SyscallReply::Fail(libc::EPERM))
+}
+
+/// Returns when the node's `/tmp` was created, which survives a restart. If that is unknown, this start counts.
+fn first_start() -> io::Result<SystemTime> {
+    let tmp = Path::new("/tmp");
+    match tmp.metadata()?.created() {
+        Ok(birth) if host_directory_of(tmp).exists() => Ok(birth),
+        _ => fs::symlink_metadata(MACHINE_ALIAS)?.modified(),
+    }
+}
+
+/// The thread that waits in a syscall.
+struct Caller<'a> {
+    syscall: &'a StoppedSyscall,
+    /// Its directory in `/proc`.
+    process: PathBuf,
+    memory: File,
+}
+
+impl Caller<'_> {
+    /// Returns this process's path for the arguments at these positions.
+    fn path(&self, dirfd: Option<usize>, path: usize) -> Option<PathBuf> {
+        let directory = dirfd.map_or(libc::AT_FDCWD, |index| self.syscall.args[index] as i32);
+        let path = self.text(path)?;
+        Some(match path.strip_prefix("/") {
+            Ok(relative) => self.process.join("root").join(relative),
+            Err(_) if directory == libc::AT_FDCWD => self.process.join("cwd").join(path),
+            Err(_) => self.process.join(format!("fd/{directory}")).join(path),
+        })
+    }
+
+    fn text(&self, index: usize) -> Option<PathBuf> {
+        let mut bytes = vec![0; libc::PATH_MAX as usize];
+        // The read is short if the mapping ends.
+        let count = self.memory.read_at(&mut bytes, self.syscall.args[index]).ok()?;
+        let length = bytes[..count].iter().position(|byte| *byte == 0)?;
+        bytes.truncate(length);
+        Some(OsString::from_vec(bytes).into())
+    }
+}

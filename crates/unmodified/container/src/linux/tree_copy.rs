@@ -1,0 +1,72 @@
+//! Copies a file or a tree of the host for a node.
+//!
+//! Deliberately missing: a limit on the size of the copy.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, symlink};
+use std::path::Path;
+
+/// Copies a file or tree with its modes and times. Calls `on_created` with each new entry. Sockets, FIFOs, devices and
+/// unreadable entries are left out.
+pub(super) fn copy_tree(original: &Path, copy: &Path, on_created: &mut dyn FnMut(&Path)) -> io::Result<()> {
+    TreeCopy { excluded: None, on_created }.entry(original, copy)?;
+    // It is an error if the original itself was left out.
+    copy.symlink_metadata().map(drop)
+}
+
+struct TreeCopy<'a> {
+    /// The device and inode of the copy, which may be inside the original.
+    excluded: Option<(u64, u64)>,
+    on_created: &'a mut dyn FnMut(&Path),
+}
+
+impl TreeCopy<'_> {
+    fn entry(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let Ok(file) = from.symlink_metadata() else { return Ok(()) };
+        if file.is_symlink() {
+            symlink(fs::read_link(from)?, to)?;
+            (self.on_created)(to);
+            return Ok(());
+        }
+        let copy = if file.is_file() {
+            let Ok(mut source) = File::open(from) else { return Ok(()) };
+            let mut copy = File::create_new(to)?;
+            io::copy(&mut source, &mut copy)?;
+            copy
+        } else if file.is_dir() && self.excluded != Some((file.dev(), file.ino())) {
+            let Ok(entries) = fs::read_dir(from) else { return Ok(()) };
+            fs::create_dir(to)?;
+            let created = to.metadata()?;
+            self.excluded.get_or_insert((created.dev(), created.ino()));
+            for entry in entries {
+                let name = entry?.file_name();
+                self.entry(&from.join(&name), &to.join(&name))?;
+            }
+            File::open(to)?
+        } else {
+            return Ok(());
+        };
+        copy.set_modified(file.modified()?)?;
+        copy.set_permissions(file.permissions())?;
+        (self.on_created)(to);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_inside_its_original_ends_and_keeps_the_times() {
+        let directory = tempfile::tempdir().unwrap();
+        let original = directory.path();
+        let file = File::create(original.join("file")).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+        let copy = original.join("copy");
+        copy_tree(original, &copy, &mut |_| ()).unwrap();
+        assert_eq!(fs::read_dir(&copy).unwrap().count(), 1);
+        assert_eq!(copy.join("file").metadata().unwrap().mtime(), 0);
+    }
+}
