@@ -270,6 +270,15 @@ const BLIND: &str = "the checks pass even if the crash erases all data of s1";
 
 #[needs(ptrace)]
 #[test]
+fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
+    for nodes in ["s1", "all"] {
+        let project = Project::new(&format!("{START}{LOAD}{ENDING}expect not output {nodes} contains panic\n"));
+        assert_says(&project.crashes(&["--calls", "1"]), 0, BLIND);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
 fn a_command_that_misses_the_loss_of_all_data_is_a_warning() {
     let load = "exec s1 \"sh -c 'echo a > {data}/a; sync; ln -s {data}/a /tmp/saved'\"\n";
     let project = |check| Project::new(&format!("{START}{load}{}", ENDING.replace("true", check)));

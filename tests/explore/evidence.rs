@@ -215,3 +215,24 @@ fn a_pass_says_what_it_rests_on_and_older_reports_still_merge() {
     let merged = golden(&project.master("explore merge ."));
     assert!(merged.starts_with("exit code: 0\n") && !merged.contains("evidence:"), "{merged}");
 }
+
+#[test]
+fn only_an_expectation_about_data_reads_it_back() {
+    for (claim, words) in [
+        ("messages >= 1", Some(NOT_READ)),
+        ("term all >= 0", Some(NOT_READ)),
+        ("leader count == 1 within 5s", Some(NOT_READ)),
+        ("get c1 a == 1", None),
+    ] {
+        let script = format!("cluster servers=1 clients=1 protocol=raft\nput c1 a 1\nnemesis for 3s\nexpect {claim}\n");
+        assert_warning(&script, "power", words);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
+    let hosts = HOSTS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
+    let lines = "nemesis begin\nasync a = exec s2 \"sleep 8\"\nwait 7s\nnemesis end\n";
+    assert_warning(&format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
+}

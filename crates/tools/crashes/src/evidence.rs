@@ -3,15 +3,16 @@
 //! The restarted server *knows* that data, and so does each node that has since received a message from a node that
 //! knows it. A check counts if it has examined such a node. That a server is alive says nothing about its data.
 //!
-//! Deliberately missing: what a command does at its node, and what a message contains. So `exec s1 "true"` and a check
-//! of a peer are only [possible](Examination::Possible) examinations, which the sweep tests by erasing the data.
+//! Deliberately missing: what a command does at its node, and what a message contains. So `exec s1 "true"`, a check
+//! of output and a check of a peer are only [possible](Examination::Possible) examinations, which the sweep tests by
+//! erasing the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_commands::{FaultMark, Statement};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Event, MessageEnd, NodeEvent, OperationEvent, ScriptEvent};
-use splitbrain_explore::is_check;
+use splitbrain_explore::{ExaminedData, is_check};
 use splitbrain_script::{Claim, Phase, Target};
 
 /// How a command can name the data directory.
@@ -24,7 +25,7 @@ pub(super) enum Examination {
     Missing,
     /// A check has looked at a node that knows the data, but perhaps not at the data.
     Possible,
-    /// A check has seen the server's state, output or response, or has run there with its data directory.
+    /// A check has seen the server's state or response, or has run there with its data directory.
     Direct,
 }
 
@@ -72,10 +73,10 @@ impl RecoveredData {
 
     pub fn note(&mut self, sighting: &Sighting) {
         let examination = match sighting {
-            Sighting::Check(nodes) => nodes.iter().map(|node| self.examination_at(*node)).max().unwrap_or_default(),
+            Sighting::Check(nodes) => self.examination_of(nodes),
+            Sighting::Output(nodes) => self.examination_of(nodes).min(Examination::Possible),
             Sighting::OpaqueCommand(node) if self.server == Some(*node) => Examination::Possible,
             Sighting::OpaqueCommand(node) => self.examination_at(*node),
-            Sighting::CheckOfAllServers => self.server.map_or(Examination::Missing, |_| Examination::Direct),
             Sighting::CheckOfHistory => self.of_history,
             Sighting::Operation(client) => {
                 self.of_history = self.of_history.max(self.examination_at(*client));
@@ -83,6 +84,13 @@ impl RecoveredData {
             }
         };
         self.examination = self.examination.max(examination);
+    }
+
+    fn examination_of(&self, nodes: &CheckedNodes) -> Examination {
+        match nodes {
+            CheckedNodes::Named(nodes) => nodes.iter().map(|node| self.examination_at(*node)).max().unwrap_or_default(),
+            CheckedNodes::AllServers => self.server.map_or(Examination::Missing, |_| Examination::Direct),
+        }
     }
 
     fn examination_at(&self, node: NodeName) -> Examination {
@@ -98,14 +106,39 @@ impl RecoveredData {
 
 /// A moment at which the script has looked at nodes.
 pub(super) enum Sighting {
-    Check(Vec<NodeName>),
+    Check(CheckedNodes),
+    /// A check of what nodes have printed, which may not depend on their data.
+    Output(CheckedNodes),
     /// A check by a command that does not name the data directory of its node.
     OpaqueCommand(NodeName),
-    CheckOfAllServers,
     /// A check of the client operations so far.
     CheckOfHistory,
     /// An operation of this client has got a response, which no check has examined yet.
     Operation(NodeName),
+}
+
+impl Sighting {
+    fn check_of(node: NodeName) -> Self {
+        Self::Check(CheckedNodes::Named(vec![node]))
+    }
+}
+
+/// The nodes at which a check looks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum CheckedNodes {
+    Named(Vec<NodeName>),
+    AllServers,
+}
+
+impl CheckedNodes {
+    fn of(targets: &[Target]) -> Self {
+        let name = |target: &Target| if let Target::Node(node) = target { Some(node.name) } else { None };
+        match targets.iter().map(name).collect::<Option<Vec<_>>>() {
+            Some(nodes) if !nodes.is_empty() => Self::Named(nodes),
+            // A role may stand for any server.
+            Some(_) | None => Self::AllServers,
+        }
+    }
 }
 
 /// What a line checks.
@@ -113,9 +146,8 @@ pub(super) enum Sighting {
 enum Subject {
     /// The commands, operations and requests that it begins, and those of a workload that it ends.
     Responses,
-    /// The state or the output of these nodes.
-    Nodes(Vec<NodeName>),
-    AllServers,
+    State(CheckedNodes),
+    Output(CheckedNodes),
     /// The client operations so far, and whatever the line asks the servers.
     History,
 }
@@ -161,21 +193,17 @@ impl CheckTracker {
                 if checks_responses || self.is_triggered || !self.is_in_line =>
             {
                 let names_data = DATA_DIRECTORY_NAMES.iter().any(|name| text.contains(name));
-                let sighting = if names_data { Sighting::Check(vec![node]) } else { Sighting::OpaqueCommand(node) };
+                let sighting = if names_data { Sighting::check_of(node) } else { Sighting::OpaqueCommand(node) };
                 self.commands.insert(number, sighting);
             }
             Event::Node(_, NodeEvent::CommandEnded { number, code: Some(_), .. }) => {
                 return self.commands.remove(&number);
             }
             Event::Node(node, NodeEvent::Step { .. }) if self.current == Some(Subject::History) => {
-                return Some(Sighting::Check(vec![node]));
+                return Some(Sighting::check_of(node));
             }
             Event::Operation(client, OperationEvent::Completed { completion, .. }) if completion.is_answered() => {
-                return Some(if checks_responses {
-                    Sighting::Check(vec![client])
-                } else {
-                    Sighting::Operation(client)
-                });
+                return Some(if checks_responses { Sighting::check_of(client) } else { Sighting::Operation(client) });
             }
             Event::Outside { message, end: MessageEnd::Departure, workload: Some(_), .. } => {
                 self.workload_clients.insert(message.from);
@@ -183,7 +211,7 @@ impl CheckTracker {
             Event::Outside { message, end: MessageEnd::Arrival, .. }
                 if checks_responses || self.workload_clients.contains(&message.to) =>
             {
-                return Some(Sighting::Check(vec![message.from]));
+                return Some(Sighting::check_of(message.from));
             }
             _ => {}
         }
@@ -202,8 +230,8 @@ impl CheckTracker {
                 self.is_in_line = false;
                 match self.current.take()? {
                     Subject::Responses => None,
-                    Subject::Nodes(nodes) => Some(Sighting::Check(nodes)),
-                    Subject::AllServers => Some(Sighting::CheckOfAllServers),
+                    Subject::State(nodes) => Some(Sighting::Check(nodes)),
+                    Subject::Output(nodes) => Some(Sighting::Output(nodes)),
                     Subject::History => Some(Sighting::CheckOfHistory),
                 }
             }
@@ -221,7 +249,7 @@ impl Subject {
         }
         match innermost.command.name {
             "verify" | "await" => Some(Self::History),
-            "stabilize" => Some(Self::AllServers),
+            "stabilize" => Some(Self::State(CheckedNodes::AllServers)),
             "call" => Some(Self::Responses),
             _ if innermost.command.is_check || innermost.command.phase == Phase::Operation => Some(Self::Responses),
             _ => None,
@@ -229,29 +257,10 @@ impl Subject {
     }
 
     fn of_claim(claim: &Claim) -> Option<Self> {
-        let targets = match claim {
-            Claim::Get { .. } | Claim::Exec { .. } => return Some(Self::Responses),
-            Claim::Output(targets, _) | Claim::OutputsEqual(targets) => targets,
-            Claim::Store { .. }
-            | Claim::StoresEqual(_)
-            | Claim::ChainsEqual(_)
-            | Claim::ChainLength(..)
-            | Claim::Prefix(_) => claim.targets(),
-            Claim::Alive(_)
-            | Claim::Exit(_)
-            | Claim::Answered(_)
-            | Claim::Leader(_)
-            | Claim::OtherLeader(_)
-            | Claim::Term(..)
-            | Claim::LeaderTerm(_)
-            | Claim::Messages(_)
-            | Claim::LeaderCount(_) => return None,
-        };
-        let name = |target: &Target| if let Target::Node(node) = target { Some(node.name) } else { None };
-        Some(match targets.iter().map(name).collect::<Option<Vec<_>>>() {
-            Some(nodes) if !nodes.is_empty() => Self::Nodes(nodes),
-            // A role may stand for any server.
-            Some(_) | None => Self::AllServers,
+        Some(match ExaminedData::of(claim)? {
+            ExaminedData::Response => Self::Responses,
+            ExaminedData::Output(targets) => Self::Output(CheckedNodes::of(targets)),
+            ExaminedData::State(targets) => Self::State(CheckedNodes::of(targets)),
         })
     }
 }

@@ -39,7 +39,7 @@ pub use plan::{Plan, PlanLine, is_check};
 pub use run::failure::{FailureCause, FirstFailure, Flaw, KIND_LIMIT_REACHED, KIND_NODE_FAULT, RunFailure};
 pub use run::gaps::SearchGap;
 pub use run::live::{LiveRun, RunEnd};
-pub use run::load::LoadCounts;
+pub use run::load::{ExaminedData, LoadCounts};
 pub use run::panics::catch_quietly;
 pub use run::server_invariant::ServerInvariant;
 pub use run::tally::{NOTHING_JUDGED, SearchEvidence, Tally, TypeTally};

@@ -4,7 +4,7 @@
 //! client sends something to a server, or when its server makes a disk call.
 //!
 //! Deliberately missing: which process of a node has done so, and traffic within a node. So if all load of a window runs
-//! at servers, any step of their nodes counts as work.
+//! at servers, any step of their nodes counts as work, unless the command [only sleeps](only_sleeps).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,6 +103,13 @@ impl LoadActivity {
     }
 }
 
+/// Returns whether a command is a plain `sleep`, so that whatever its node does is the work of another process.
+pub(super) fn only_sleeps(command: &str) -> bool {
+    let is_duration = |word: &str| word.trim_end_matches(['s', 'm', 'h', 'd']).parse::<f64>().is_ok();
+    let mut words = command.split_whitespace();
+    matches!(words.next(), Some("sleep" | "/bin/sleep" | "/usr/bin/sleep")) && words.all(is_duration)
+}
+
 /// Returns the sum of the long pauses in a window. `work` is sorted.
 fn idle_time(window: Interval, work: impl Iterator<Item = Interval>) -> Span {
     let mut idle = Span(0);
@@ -139,6 +146,12 @@ mod tests {
             }
         }
         activity.lines_of_idle_windows().count() > 0
+    }
+
+    #[test]
+    fn a_command_that_does_more_than_sleep_may_work() {
+        assert!(["sleep 8", "/bin/sleep 0.5s", "sleep infinity"].into_iter().all(only_sleeps));
+        assert!(!["sleep 1; ./load", "sleep 1 && ./load", "sleeper 1", ""].into_iter().any(only_sleeps));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! typed line that was delivered.
 
 mod activity;
+mod claims;
 mod gaps;
 
 use std::cell::RefCell;
@@ -23,12 +24,13 @@ use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, OperationEvent, ScriptEvent,
 };
 use splitbrain_core::wire::{Completion, ErrorCode};
-use splitbrain_script::{Claim, Nested};
+use splitbrain_script::Nested;
 
 use crate::action::Action;
 use crate::plan::{Origin, PlanLine, is_exec};
-use crate::run::load::activity::{LoadActivity, WorkSign};
+use crate::run::load::activity::{LoadActivity, WorkSign, only_sleeps};
 
+pub use claims::ExaminedData;
 pub use gaps::LoadGaps;
 
 /// How much load has run.
@@ -88,7 +90,7 @@ struct LoadNotes {
     now: Time,
     phase: RunPhase,
     activity: LoadActivity,
-    /// The node of each running command, by its number, whether it is load or a check.
+    /// The node of each running command that may work, by its number, whether it is load or a check.
     command_nodes: BTreeMap<u64, NodeName>,
     /// Whether the script has reached a server, or checked its state, since the first window began.
     has_examined_servers: bool,
@@ -222,14 +224,13 @@ impl LineNotes {
         self.line.action.is_verify() || self.line.statement().is_some_and(|it| it.command.is_check)
     }
 
-    /// Returns whether the line checks more of the servers than that they run. Commands and requests count only when
-    /// they reach a server.
+    /// Returns whether the line checks the data of servers. Commands and requests count only when they reach one.
     fn checks_state(&self) -> bool {
         let Some(check) = self.line.statement().and_then(|it| it.and_nested().last()) else {
             return self.line.action.is_verify();
         };
         match check.action.facts().claim {
-            Some(claim) => !matches!(claim, Claim::Alive(_) | Claim::Exit(_) | Claim::Exec { .. }),
+            Some(claim) => matches!(ExaminedData::of(claim), Some(ExaminedData::Output(_) | ExaminedData::State(_))),
             None => ["verify", "stabilize"].contains(&check.command.name),
         }
     }
@@ -269,7 +270,7 @@ impl Observer for LoadObserver {
         notes.now = header.at;
         match *event {
             Event::Script(event) => notes.note_script_event(header.at, &event),
-            Event::Node(node, NodeEvent::CommandStarted { number, .. }) => notes.note_command(node, number),
+            Event::Node(node, NodeEvent::CommandStarted { number, text }) => notes.note_command(node, number, text),
             Event::Node(_, NodeEvent::CommandEnded { number, code, .. }) => {
                 notes.command_nodes.remove(&number);
                 notes.end(OperationKey::Command(number), code == Some(0));
@@ -449,10 +450,12 @@ impl LoadNotes {
         }
     }
 
-    fn note_command(&mut self, node: NodeName, number: u64) {
-        self.command_nodes.insert(number, node);
-        if node.is_server() {
-            self.note_examination();
+    fn note_command(&mut self, node: NodeName, number: u64, text: &str) {
+        if !only_sleeps(text) {
+            self.command_nodes.insert(number, node);
+            if node.is_server() {
+                self.note_examination();
+            }
         }
         let is_load = std::mem::take(&mut self.is_triggered) || self.is_running(LoadKind::Exec);
         if is_load && let Some(line) = self.line_of(LoadKind::Exec) {
