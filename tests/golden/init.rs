@@ -207,6 +207,47 @@ fn no_test_is_taken_for_another_kind_of_file() {
 }
 
 #[test]
+fn a_test_with_a_typo_is_not_ignored_however_it_begins() {
+    let folder =
+        repository(&[("a.txt", "include setup.inc\nheel\n"), ("b.yaml", "steps:\n  - cluster: {servrs: 3}\n")]);
+    assert_eq!((init(&folder, &[]), folder.has("scripts/.splitbrainignore")), (0, false));
+}
+
+#[test]
+fn ignored_files_are_counted_and_an_ignored_test_is_a_warning() {
+    let test = "cluster servers=1\nexpect alive s1\n";
+    let folder = repository(&[("a.txt", test), ("old/b.txt", test), ("notes.txt", "hello\n")]);
+    folder.write("scripts/.splitbrainignore", "old\nnotes.txt\n");
+    let said = folder.test(&["--deny-warnings"]);
+    assert!(said.code == 1 && said.out.contains("; 2 files excluded by .splitbrainignore"), "{said:?}");
+    assert!(said.out.contains("scripts/old/b.txt is a complete test") && !said.out.contains("notes.txt"), "{said:?}");
+    assert!(folder.test(&["--format", "json"]).out.contains("\"ignored_files\":2"));
+    assert_eq!(folder.test(&["--deny-warnings", "scripts/a.txt"]).code, 0);
+    let said = folder.test(&["scripts/old/b.txt"]);
+    assert!(said.code == 2 && said.err.contains("; scripts/.splitbrainignore excludes old"), "{said:?}");
+}
+
+#[test]
+fn a_fifo_and_a_file_without_commands_are_not_formatted() {
+    let maze = "#   \n  # #\n";
+    let folder = repository(&[("maze.txt", maze)]);
+    assert!(Command::new("mkfifo").arg(folder.path().join("scripts/p.txt")).status().unwrap().success());
+    assert_eq!(["--check", "--write"].map(|mode| master(&folder, &["fmt", mode, "scripts"]).code), [0, 0]);
+    assert_eq!(folder.read("scripts/maze.txt"), maze);
+}
+
+#[test]
+fn a_subcommand_with_the_wrong_input_suggests_the_right_one() {
+    let folder = repository(&[("a.txt", SMALL), ("b.yaml", "# A test.\nsteps:\n  - joinServer: 1\n")]);
+    let said = master(&folder, &["fmt"]);
+    assert!(said.code == 0 && said.err.contains("note: standard input is empty"), "{said:?}");
+    for script in ["scripts/a.txt", "scripts/b.yaml"] {
+        let said = master(&folder, &["check", script]);
+        assert!(said.code == 2 && said.err.contains(&format!("`master {script}`")), "{said:?}");
+    }
+}
+
+#[test]
 fn nothing_is_overwritten_and_no_test_is_half_written() {
     for path in ["scripts/failover.yaml", "scripts/failover.txt", "snapshots/failover/split.txt", WORKFLOW] {
         let folder = repository(&[]);

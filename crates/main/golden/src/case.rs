@@ -9,6 +9,8 @@ use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Source};
 
+use crate::recognition::looks_like_script;
+
 /// The default directory of scripts, and the name of the option that changes it.
 pub const SCRIPTS: &str = "scripts";
 /// The default directory of golden files, and the name of the option that changes it.
@@ -187,14 +189,12 @@ impl ScriptCases {
         self.combinations.iter().all(|combination| combination.protocols.is_some())
     }
 
-    /// Returns whether the file is meant as a script: it has valid commands or golden files, or it starts servers. The
+    /// Returns whether the file is meant as a script: it has valid commands or golden files, or it looks like one. The
     /// last keeps a new test with a typo from being taken for another kind of file.
     pub(super) fn is_meant_as_script(&self) -> bool {
-        const STARTS: [&str; 4] = ["cluster ", "cluster:", "cluster(", "joinServer"];
-        let starts_servers = |line: &str| STARTS.iter().any(|start| line.starts_with(start));
         (self.is_sound() && has_command(&self.base, |_| true))
             || self.has_golden()
-            || source(&self.base).is_some_and(|source| source.text().lines().any(starts_servers))
+            || source(&self.base).is_some_and(|source| looks_like_script(source.text()))
     }
 
     /// Returns whether a transcript was accepted for one of the script's cases.

@@ -1,6 +1,6 @@
 //! Finds all scripts, and selects the cases to run.
 //!
-//! Every file with the extension of a script is a script, except hidden files and those that an ignore file lists.
+//! Every regular file with the extension of a script is a script, unless it is hidden or an ignore file lists it.
 //! A file with another extension that `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the
 //! command line or has a golden file. Otherwise it is reported as left out. Cases are in the byte order of the scripts'
 //! paths. A link to a directory is followed, unless the link is somewhere in that directory.
@@ -18,7 +18,7 @@ use splitbrain_script::Assignment;
 use crate::case::{Case, SCRIPTS, SNAPSHOTS, ScriptCases, is_script, may_be_script};
 use crate::difference::visible;
 use crate::folder::entries;
-use crate::ignore_file::IgnoredPaths;
+use crate::ignore_file::{IgnoredEntry, IgnoredPaths};
 use crate::matrix::narrow;
 use crate::outside::{is_golden_directory, outside_case};
 use crate::skipping::SkipComment;
@@ -62,7 +62,9 @@ pub(super) struct FoundScripts {
     pub(super) left_out: Vec<PathBuf>,
     /// The scripts, selected or not, that have a transcript for at least one of their cases.
     pub(super) accepted_scripts: BTreeSet<PathBuf>,
-    /// Warnings about parts of the selection that select nothing.
+    /// How many files would be selected as scripts, if no ignore file listed them.
+    pub(super) ignored_files: usize,
+    /// Warnings about ignored tests, and about parts of the selection that select nothing.
     pub(super) gaps: Vec<Gap>,
 }
 
@@ -76,21 +78,16 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots)?;
     // The scripts directory need not exist then.
     let is_all_outside = named.is_empty() && !outside.is_empty();
-    let found = if is_all_outside { Vec::new() } else { all_scripts(scripts, snapshots)? };
+    let found = if is_all_outside { FoundFiles::default() } else { all_scripts(scripts, snapshots)? };
     let case = |script: &PathBuf| Case::new(scripts, snapshots, script);
-    let (all, left_out) = with_usual_names(found, &named, case);
-    let no_script = |path: &Path| {
-        let path = path.display();
-        let rule = "script names must end in .txt, .yaml or .yml, and hidden files are skipped";
-        let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
-        ToolError::usage(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
-    };
+    let (all, left_out) = with_usual_names(found.scripts, &named, case);
+    let no_script = |path: &Path, relative: &Path| no_script_error(path, relative, &found.ignored, &left_out);
     if all.is_empty() && !is_all_outside {
-        return Err(no_script(scripts));
+        return Err(no_script(scripts, Path::new("")));
     }
     for (path, relative) in inside.iter().zip(&named) {
         if !all.iter().any(|script| script.starts_with(relative)) {
-            return Err(no_script(path));
+            return Err(no_script(path, relative));
         }
     }
     let is_named = |script: &Path| named.is_empty() || named.iter().any(|path| script.starts_with(path));
@@ -115,6 +112,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
         return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
     let mut gaps = unmatched_filters(filters, &selected);
+    let ignored = ignored_cases(selection, &found.ignored, is_named);
+    gaps.extend(ignored.iter().filter_map(|(case, entry)| ignored_test_warning(case, entry)));
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of(&case.script), SkipComment::Reason(_))) {
@@ -126,7 +125,56 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let left_out = if reports_strays { left_out } else { Vec::new() };
     let accepted = script_cases.iter().filter(|script| script.has_golden());
     let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
-    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, gaps })
+    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, ignored_files: ignored.len(), gaps })
+}
+
+/// Returns the error that `path` has no script. `relative` is the same path below the directory of scripts.
+fn no_script_error(path: &Path, relative: &Path, ignored: &[IgnoredEntry], left_out: &[PathBuf]) -> ToolError {
+    let path = path.display();
+    let overlaps = |entry: &&IgnoredEntry| relative.starts_with(&entry.path) || entry.path.starts_with(relative);
+    if let Some(entry) = ignored.iter().find(overlaps) {
+        return ToolError::usage(visible(&format!(
+            "{path}: no scripts found; {} excludes {}; to run it, remove its line from that file",
+            entry.shown_ignore_file(),
+            entry.path.display()
+        )));
+    }
+    let rule = "script names must end in .txt, .yaml or .yml, and hidden files are skipped";
+    let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
+    ToolError::usage(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
+}
+
+/// Returns the ignored files that the paths and filters select, each with the entry that excludes it.
+fn ignored_cases<'e>(
+    selection: &ScriptSelection,
+    ignored: &'e [IgnoredEntry],
+    is_named: impl Fn(&Path) -> bool,
+) -> Vec<(Case, &'e IgnoredEntry)> {
+    let mut cases = Vec::new();
+    for entry in ignored {
+        for file in entry.files(&selection.scripts) {
+            let case = Case::new(&selection.scripts, &selection.snapshots, &file);
+            if is_named(&file) && matches_filters(&case, &selection.filters) {
+                cases.push((case, entry));
+            }
+        }
+    }
+    cases
+}
+
+/// Returns a warning if an ignored file is a complete test.
+fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Gap> {
+    let script = ScriptCases::of(case.clone());
+    if !script.is_sound() || !script.is_complete_test() {
+        return None;
+    }
+    let message = format!(
+        "{} is a complete test, but {} excludes it; remove its line from that file, and if the test should not run, \
+         start it with `# master test: skip REASON`",
+        case.script.display(),
+        entry.shown_ignore_file()
+    );
+    Some(Gap::warning(GapKind::NoEvidence, visible(&message)))
 }
 
 /// Returns a warning for each filter that matches none of the selected scripts.
@@ -266,7 +314,7 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
 pub fn scripts_below(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
     let has_golden_files = |path: &Path| path.ends_with(SNAPSHOTS) && path.with_file_name(SCRIPTS).is_dir();
     let found = all_scripts(directory, Path::new(SNAPSHOTS))?;
-    let paths = found.into_iter().map(|script| directory.join(script));
+    let paths = found.scripts.into_iter().map(|script| directory.join(script));
     Ok(paths.filter(|path| is_script(path) && !path.ancestors().any(has_golden_files)).collect())
 }
 
@@ -276,7 +324,7 @@ pub fn scripts_below(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
 /// # Errors
 /// A directory or an ignore file cannot be read.
 pub fn foreign_files(scripts: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
-    let mut files = all_scripts(scripts, snapshots)?;
+    let mut files = all_scripts(scripts, snapshots)?.scripts;
     files.retain(|file| is_script(file));
     let mut included = BTreeSet::new();
     files.retain(|file| {
@@ -289,28 +337,35 @@ pub fn foreign_files(scripts: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, T
     Ok(files)
 }
 
-/// Returns all scripts below a directory as relative paths in byte order. The directory of golden files is left out.
-fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
+/// The result of searching a directory. Paths are relative to it.
+#[derive(Default)]
+struct FoundFiles {
+    scripts: Vec<PathBuf>,
+    ignored: Vec<IgnoredEntry>,
+}
+
+/// Returns all scripts below a directory in byte order. The directory of golden files is left out.
+fn all_scripts(folder: &Path, snapshots: &Path) -> Result<FoundFiles, ToolError> {
     if !folder.exists() {
         return Err(ToolError::usage(format!(
             "{}: no such directory; set the scripts directory with --scripts",
             folder.display()
         )));
     }
-    let mut scripts = Vec::new();
+    let mut found = FoundFiles::default();
     let mut excluded: Vec<_> = fs::canonicalize(snapshots).into_iter().collect();
-    collect_scripts(folder, Path::new(""), &mut excluded, &mut scripts)?;
-    scripts.sort_by(|left, right| left.as_os_str().as_bytes().cmp(right.as_os_str().as_bytes()));
-    Ok(scripts)
+    collect_scripts(folder, Path::new(""), &mut excluded, &mut found)?;
+    found.scripts.sort_by(|left, right| left.as_os_str().as_bytes().cmp(right.as_os_str().as_bytes()));
+    Ok(found)
 }
 
-/// Adds the scripts below `root/folder` to `scripts`. Directories in `excluded` are not entered; each directory is
+/// Adds the scripts below `root/folder` to `found`. Directories in `excluded` are not entered; each directory is
 /// added to them while it is read, because a link may lead back to it.
 fn collect_scripts(
     root: &Path,
     folder: &Path,
     excluded: &mut Vec<PathBuf>,
-    scripts: &mut Vec<PathBuf>,
+    found: &mut FoundFiles,
 ) -> Result<(), ToolError> {
     let path = root.join(folder);
     let read = |what: io::Result<PathBuf>| {
@@ -325,11 +380,13 @@ fn collect_scripts(
     for entry in entries(&path)? {
         let name = entry.file_name().unwrap_or_default();
         let relative = folder.join(name);
-        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) || ignored.contains(name) {
+        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) || is_special_file(&entry) {
             continue;
         }
-        if entry.is_dir() {
-            collect_scripts(root, &relative, excluded, scripts)?;
+        if let Some(ignore_file) = ignored.file_that_lists(name) {
+            found.ignored.push(IgnoredEntry { path: relative, ignore_file: ignore_file.clone() });
+        } else if entry.is_dir() {
+            collect_scripts(root, &relative, excluded, found)?;
         } else if is_script(&relative) || may_be_script(&relative) {
             // Reports could not print a path that is not UTF-8. One with control characters could forge lines of a
             // report, or control the terminal.
@@ -337,7 +394,7 @@ fn collect_scripts(
                 None => "is not valid UTF-8",
                 Some(name) if name.contains(char::is_control) => "contains a control character",
                 Some(_) => {
-                    scripts.push(relative);
+                    found.scripts.push(relative);
                     continue;
                 }
             };
@@ -347,4 +404,9 @@ fn collect_scripts(
     }
     excluded.pop();
     Ok(())
+}
+
+/// Returns whether a path is a FIFO, a socket or a device. Reading one could block forever.
+fn is_special_file(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }

@@ -46,6 +46,7 @@ mod message_count;
 mod mode;
 mod outcome;
 mod outside;
+mod recognition;
 mod report;
 mod review;
 mod run;
@@ -68,12 +69,14 @@ pub use ignore_file::{IGNORE_FILE, ignore_file_text};
 pub use listing::list;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
+pub use recognition::{has_only_comments, looks_like_script};
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
 pub use review::Review;
 pub use run::Suite;
 pub use snapshots::{
-    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output, unused_snapshots,
+    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,
+    compares_transcript, unused_snapshots,
 };
 pub use suite::test;

@@ -135,6 +135,15 @@ pub fn compare_run(folder: &Path, run: &RunOutput<'_>) -> Result<GoldenCompariso
     Ok(GoldenComparison::Matches { files })
 }
 
+/// Returns whether `folder` has a golden file for the whole transcript of a run.
+///
+/// # Errors
+/// If that file exists and cannot be read.
+pub fn compares_transcript(folder: &Path) -> Result<bool, SystemError> {
+    let golden = read(&folder.join(TRANSCRIPT))?;
+    Ok(golden.is_some_and(|golden| comparison::kind_of(&golden) == GoldenKind::Transcript))
+}
+
 /// Returns whether `folder` has a golden file for the transcript or the printed lines of a run.
 ///
 /// # Errors

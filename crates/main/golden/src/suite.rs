@@ -44,6 +44,8 @@ pub struct Summary {
     pub extra_seeds: u64,
     /// How many cases passed although no transcript was compared.
     pub without_transcript: usize,
+    /// How many files did not run as scripts, because an ignore file lists them.
+    pub ignored_files: usize,
     /// The warnings that concern no single case.
     pub gaps: Vec<Gap>,
     /// Whether these warnings fail the suite.
@@ -72,6 +74,7 @@ impl Summary {
             basis: Basis::default(),
             extra_seeds: 0,
             without_transcript: 0,
+            ignored_files: found.ignored_files,
             gaps: found.gaps.clone(),
             warnings: suite.warnings,
             unreferenced: Vec::new(),

@@ -13,6 +13,7 @@ use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_golden::looks_like_script;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_record::{HISTORY, TRACE};
 
@@ -76,7 +77,7 @@ fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         let path = history_in(path);
         let limit = arguments.limits.limit(&interruption)?;
         // To free a large history takes a second, so it stays until its verdict is out.
-        let mut parts = read(&path).and_then(|text| parse(arguments, text));
+        let mut parts = read(&path).and_then(|text| parse(arguments, &path, text));
         let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
         let judged = match &mut parts {
             Ok(parts) => judge_parts(arguments, &path, parts, &is_over)
@@ -137,10 +138,11 @@ fn named<T: Copy>(names: &[(&str, T)], name: Option<&str>) -> Option<T> {
 }
 
 /// Reads a history, and divides it.
-fn parse(arguments: &CheckArguments, text: String) -> Result<HistoryParts, String> {
+fn parse(arguments: &CheckArguments, path: &Path, text: String) -> Result<HistoryParts, String> {
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let workload = named(&MODELS, arguments.model.as_deref());
-    let (mut history, warnings) = SavedHistory::read_with_warnings(&text).map_err(|error| error.to_string())?;
+    let (mut history, warnings) =
+        SavedHistory::read_with_warnings(&text).map_err(|error| unreadable_reason(path, &text, &error))?;
     drop(text);
     // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
     // operations of other clients on their keys. A history of another tool has only one kind.
@@ -155,6 +157,15 @@ fn parse(arguments: &CheckArguments, text: String) -> Result<HistoryParts, Strin
     let is_one_workload = workloads.len() == 1 && history.calls.iter().all(|call| call.on_key().is_none());
     let calls = own_calls.unwrap_or(history.calls);
     Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, warnings })
+}
+
+/// Returns why a text is no history. The name `check` suggests that the subcommand takes a script.
+fn unreadable_reason(path: &Path, text: &str, error: &HistoryError) -> String {
+    if !looks_like_script(text) {
+        return error.to_string();
+    }
+    let run = ShellCommand::new("master").script(path);
+    format!("this looks like a script, but `master check` takes a history of operations; run the script with `{run}`")
 }
 
 /// Judges the requests of workloads, and the single operations of other clients.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::stat;
 use splitbrain_commands::{TABLE, parse_checked};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
-use splitbrain_golden::scripts_below;
+use splitbrain_golden::{has_only_comments, scripts_below};
 use splitbrain_os::whole_file::write_whole;
 use splitbrain_script::{self as script, Notation, Source};
 
@@ -30,6 +30,9 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
     }
     for file in &files {
         let includers: Vec<_> = files.iter().filter(|other| other.includes(file)).collect();
+        if includers.is_empty() && file.may_be_data(arguments) {
+            continue;
+        }
         verdict = verdict.max(format_file(file, &includers, arguments).unwrap_or_else(report));
     }
     Ok(verdict)
@@ -107,6 +110,9 @@ impl ScriptFile {
                 let advice = "name scripts or a directory, as in `master fmt --check scripts`";
                 return Err(ToolError::usage(format!("nothing to check: standard input is empty; {advice}")));
             }
+            None if arguments.scripts.is_empty() && bytes.trim_ascii().is_empty() => {
+                tell("note: standard input is empty; to format files, name them, as in `master fmt --write scripts`");
+            }
             Some(_) | None => {}
         }
         let errors = match validate(&source) {
@@ -121,6 +127,11 @@ impl ScriptFile {
 
     fn includes(&self, other: &Self) -> bool {
         other.canonical_path.as_ref().is_some_and(|path| self.included.contains(path))
+    }
+
+    /// Returns whether the file was found in a directory, and has no command that shows it to be a script.
+    fn may_be_data(&self, arguments: &FormatArguments) -> bool {
+        self.path.is_some() && !self.is_named_in(arguments) && has_only_comments(self.source.text())
     }
 
     fn is_named_in(&self, arguments: &FormatArguments) -> bool {

@@ -12,6 +12,7 @@ use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 use crate::difference::{DiffSide, visible_text};
 use crate::divergence::Section;
 use crate::evidence::LabelledCommand;
+use crate::ignore_file::IGNORE_FILE;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, NO_TRANSCRIPT, UNANSWERED};
 use crate::suite::Summary;
 
@@ -141,6 +142,9 @@ pub(super) fn basis(summary: &Summary) -> String {
     line += " run";
     if summary.without_transcript > 0 {
         line += &format!("; {NO_TRANSCRIPT} in {}", counted(summary.without_transcript as u64, "case"));
+    }
+    if summary.ignored_files > 0 {
+        line += &format!("; {} excluded by {IGNORE_FILE}", counted(summary.ignored_files as u64, "file"));
     }
     line
 }

@@ -2,6 +2,7 @@
 //! `docs/reference/golden-tests.md` describes the fields.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use serde::Serialize;
@@ -77,6 +78,8 @@ enum Object<'a> {
         cases_run: usize,
         extra_seeds: u64,
         without_transcript: usize,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ignored_files: Option<NonZeroUsize>,
         #[serde(skip_serializing_if = "<[_]>::is_empty")]
         gaps: &'a [Gap],
     },
@@ -176,6 +179,7 @@ impl Reporter for JsonReporter {
             cases_run: summary.cases_run(),
             extra_seeds: summary.extra_seeds,
             without_transcript: summary.without_transcript,
+            ignored_files: NonZeroUsize::new(summary.ignored_files),
             gaps: &summary.gaps,
         })
     }
