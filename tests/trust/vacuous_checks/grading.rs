@@ -71,3 +71,31 @@ fn a_storm_is_named_before_the_limit_that_ends_it() {
     assert_says(&output, 0, "echo 0/1: message storm: n");
     assert_says(&output, 0, "; then a server ");
 }
+
+#[needs(ptrace)]
+#[test]
+fn only_a_transcript_from_before_roles_waited_for_a_leader_excuses_a_failure() {
+    const SCRIPT: &str = r#"run "sh a.sh {data}" network=ip
+cluster servers=1
+role "test -e {data}/leads"
+crash leader
+expect alive s1
+"#;
+    const TRANSCRIPT: &str = r#"0.000000 run "sh a.sh {data}" network=ip
+0.000000 cluster servers=1
+0.000000 role "test -e {data}/leads"
+0.000000 crash leader
+         ! `leader` names no server: nobody leads now; `wait 1s` or an operation first lets one be elected
+0.000000 expect alive s1
+0.000000 end: 0 messages, 0 lost, 0 in flight
+"#;
+    let other = TRANSCRIPT.replace("0 lost", "1 lost");
+    for (golden, passed) in [(TRANSCRIPT, 1), (other.as_str(), 0), ("# printed lines only\n", 0)] {
+        let directory = Directory::with_script("");
+        directory.write("eve/a.sh", "sleep 0.2; touch $1/leads; sleep 99\n");
+        directory.write("hw/a.txt", SCRIPT);
+        directory.write("golden/a/transcript.txt", golden);
+        let output = directory.master(&format!("{GRADE} --snapshots golden"));
+        assert_says(&output, 0, &format!("{passed} of 1 run passed"));
+    }
+}

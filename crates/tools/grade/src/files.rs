@@ -20,6 +20,7 @@ const MAX_DEPTH: usize = 64;
 const PAGE_BYTES: u64 = 4_096;
 
 /// The files, links and directories of a submission, each directory before its content.
+#[derive(Clone)]
 pub(super) struct FileList {
     folder: PathBuf,
     entries: Vec<(PathBuf, Metadata)>,
